@@ -276,7 +276,7 @@ impl Session {
             for (at, name) in (0_u32..).zip(names) {
                 match refused.iter().position(|(position, _)| *position == at) {
                     Some(found) => {
-                        self.shared.standing().remove(&name);
+                        self.shared.standing().swap_remove(&name);
                         let (_, error) = refused.swap_remove(found);
                         contention.refused.push((name, error));
                     }
@@ -309,7 +309,7 @@ impl Session {
                     drop(decided?);
                     let mut standing = self.shared.standing();
                     for group in groups {
-                        standing.remove(group);
+                        standing.swap_remove(group);
                     }
                 }
                 Err(_) => {
@@ -346,7 +346,8 @@ impl Session {
     /// Those of [`close`](Self::close).
     pub async fn leave(self, patience: Duration) -> Result<(), Error> {
         let handed_over = async {
-            let groups: Vec<GroupName> = self.shared.standing().iter().cloned().collect();
+            let mut groups: Vec<GroupName> = self.shared.standing().iter().cloned().collect();
+            groups.sort();
             // Without an answer, close all the same.
             if self.withdraw(groups).await.is_ok() {
                 self.shared.idle().await;

@@ -18,9 +18,14 @@ use crate::CodecError;
 const FORMATS: RangeInclusive<u8> = format_of(FEATURE_LEVEL_FIRST)..=format_of(FEATURE_LEVEL_MAX);
 /// The version of handshakes. It never changes, so that older servers can read and refuse them.
 const HANDSHAKE_FORMAT: u8 = 1;
+/// Most entries and messages fit into this, so their buffer need not grow.
+const USUAL_BYTES: usize = 512;
 
 fn encode_as<T: Serialize>(format: u8, value: &T) -> Vec<u8> {
-    postcard::to_extend(value, vec![format]).expect("encoding to memory of plain data cannot fail")
+    let mut bytes = Vec::with_capacity(USUAL_BYTES);
+    bytes.push(format);
+    // `to_extend` would copy keys and values byte by byte.
+    postcard::to_io(value, bytes).expect("encoding to memory of plain data cannot fail")
 }
 
 fn encode<T: Serialize>(level: FeatureLevel, value: &T) -> Vec<u8> {

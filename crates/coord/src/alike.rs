@@ -23,6 +23,8 @@ const CHANGES: usize = 128;
 pub(crate) enum Manner {
     /// In a way of its own.
     Own,
+    /// The session stands, with the spec at this position of its command.
+    Stood(SessionId, u32),
     /// The session stops standing, because it ended.
     Left(SessionId),
     /// The session ended, and with it the tenure that it held.
@@ -92,7 +94,7 @@ impl Alike {
             self.made.resize(CHANGES, None);
         }
         let how = match manner {
-            Manner::Own | Manner::Left(_) | Manner::HolderLeft(..) => 0,
+            Manner::Own | Manner::Stood(..) | Manner::Left(_) | Manner::HolderLeft(..) => 0,
             Manner::Won(session, criterion) => mix(mix(0, session.0), criterion as u64),
         };
         let place = mix(mix(0, Arc::as_ptr(before).addr() as u64), how) as usize % CHANGES;

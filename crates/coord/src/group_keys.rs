@@ -187,7 +187,8 @@ impl State {
             return;
         }
         // Most groups change more than once within an apply: one tenure ends, and the next begins.
-        cx.moved.sort_unstable();
+        // That makes two sorted runs, which the stable sort only has to merge.
+        cx.moved.sort();
         cx.moved.dedup();
         let mut groups = Vec::with_capacity(cx.moved.len());
         let moved = cx.moved.drain(..);

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_types::{
-    Action, Cause, ContenderSpec, GroupKey, GroupName, GroupSpec, Phase, Principal,
+    Action, Cause, ContenderSpec, GroupKey, GroupName, GroupSpec, NodeName, Phase, Principal,
     ProposedConfiguration, Revision, SessionKey,
 };
 
+use crate::alike::Manner;
 use crate::elect::missing_label;
 use crate::event::Event;
 use crate::group::{Contender, GroupBody, Pending, PendingKind};
@@ -16,6 +17,16 @@ use crate::lifecycle::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::{GroupId, State};
 use crate::validate;
+
+/// A session that stands in consecutive groups of a command with the same spec.
+struct Candidacy {
+    key: SessionKey,
+    node: NodeName,
+    priority: i32,
+    configuration: Arc<ProposedConfiguration>,
+    /// The position of the first of these groups.
+    first: u32,
+}
 
 impl State {
     /// The group with this name, unless it is being deleted.
@@ -30,6 +41,15 @@ impl State {
             })
         } else {
             Ok(id)
+        }
+    }
+
+    /// Like [`find_group`](Self::find_group), but first tries the group created after `last`:
+    /// long lists mostly name groups in that order.
+    fn find_group_after(&self, last: GroupId, name: &GroupName) -> Result<GroupId, Rejection> {
+        match self.group_by(GroupId(last.0.saturating_add(1))) {
+            Some(next) if next.key.name == *name && !next.deleting => Ok(next.id),
+            _ => self.find_group(name),
         }
     }
 
@@ -51,6 +71,7 @@ impl State {
     ) -> Outcome {
         validate::batch("the number of groups", groups.len())?;
         let created = self.revision_next();
+        let may_repeat = !groups.is_sorted_by(|(a, _), (b, _)| a < b);
         let mut names = BTreeSet::new();
         for (name, spec) in groups {
             validate::group(spec)?;
@@ -65,7 +86,7 @@ impl State {
                 Err(Rejection::UnknownGroup { .. }) => {}
                 Err(deleting) => return Err(deleting),
             }
-            if !names.insert(name) {
+            if may_repeat && !names.insert(name) {
                 return Err(Rejection::GroupExists {
                     group: name.clone(),
                     created,
@@ -163,22 +184,37 @@ impl State {
         key: SessionKey,
         groups: &[(GroupName, ContenderSpec)],
     ) -> Outcome {
-        if self.unrevoked(key)?.node.is_none() {
+        let Some(node) = self.unrevoked(key)?.node.clone() else {
             return Err(Rejection::NotANode { session: key.id });
-        }
+        };
         validate::batch("the number of groups", groups.len())?;
         let mut refused = Vec::new();
-        // Most nodes publish the same configuration in all their groups: share it.
-        let mut shared: Arc<ProposedConfiguration> = Arc::default();
-        for (at, (name, spec)) in groups.iter().enumerate() {
-            if *shared != spec.configuration {
-                shared = Arc::new(spec.configuration.clone());
+        // Most nodes stand in all their groups with the same spec: share what it makes of them.
+        let mut candidacy = Candidacy {
+            key,
+            node,
+            priority: 0,
+            configuration: Arc::default(),
+            first: 0,
+        };
+        let mut last = GroupId(0);
+        for (at, (name, spec)) in (0..).zip(groups) {
+            if *candidacy.configuration != spec.configuration {
+                candidacy.configuration = Arc::new(spec.configuration.clone());
+                candidacy.first = at;
+            }
+            if candidacy.priority != spec.priority {
+                (candidacy.priority, candidacy.first) = (spec.priority, at);
             }
             let done = self
                 .allow(caller, Action::Contend, Some(name.as_str()))
-                .and_then(|()| self.contend_one(cx, key, name, spec, &shared));
+                .and_then(|()| {
+                    validate::contender(spec)?;
+                    last = self.find_group_after(last, name)?;
+                    self.contend_one(cx, last, &candidacy)
+                });
             if let Err(rejection) = done {
-                refused.push((at as u32, rejection));
+                refused.push((at, rejection));
             }
         }
         Self::batch_outcome(refused)
@@ -187,40 +223,33 @@ impl State {
     fn contend_one(
         &mut self,
         cx: &mut Context<'_>,
-        key: SessionKey,
-        name: &GroupName,
-        spec: &ContenderSpec,
-        configuration: &Arc<ProposedConfiguration>,
+        id: GroupId,
+        candidacy: &Candidacy,
     ) -> Result<(), Rejection> {
-        validate::contender(spec)?;
-        let id = self.find_group(name)?;
+        let Candidacy { key, node, .. } = candidacy;
         let group = self.by_id(id);
-        let node = self
-            .live(key)
-            .and_then(|s| s.node.clone())
-            .expect("the caller checked the session");
-        let filed = self.node(&node).expect("a live session's node is filed");
+        let name = &group.key.name;
+        let filed = self.node(node).expect("a live session's node is filed");
         if let Some((key, value)) = missing_label(group, filed) {
             let why = format!("it lacks the label {key}={value}");
             return Err(Rejection::NotEligible {
                 group: name.clone(),
-                node,
+                node: node.clone(),
                 why,
             });
         }
-        if !self.may_host(id, &node) {
+        if !self.may_host(id, node) {
             return Err(Rejection::NotEligible {
                 group: name.clone(),
-                node,
+                node: node.clone(),
                 why: "it does not host this shard".into(),
             });
         }
         let before = group.contenders.get(&key.id).cloned();
         let since = before.as_ref().map_or(self.cluster_time, |c| c.since);
-        let (priority, configuration) = (spec.priority, Arc::clone(configuration));
         let contender = Contender {
-            priority,
-            configuration,
+            priority: candidacy.priority,
+            configuration: Arc::clone(&candidacy.configuration),
             withdrawing: false,
             since,
         };
@@ -230,7 +259,8 @@ impl State {
         let is_new = before.is_none();
         let returns = before.is_some_and(|c| c.withdrawing);
         let (phase, spread) = (group.phase, group.spec.spread);
-        self.edit(id, |group| group.set_contender(key.id, contender));
+        let manner = Manner::Stood(key.id, candidacy.first);
+        self.change(id, manner, |group| group.set_contender(key.id, contender));
         if is_new {
             self.note_contending(key.id, id, true);
         }

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::de::{self, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// Longest name of a group, node or principal, in bytes of UTF-8.
 pub const NAME_BYTES_MAX: usize = 512;
@@ -37,9 +38,29 @@ fn check(name: &str) -> Result<(), NameError> {
     if name.len() > NAME_BYTES_MAX {
         return Err(NameError::TooLong { bytes: name.len() });
     }
+    // Printable ASCII needs no decoding.
+    if name.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return Ok(());
+    }
     match name.char_indices().find(|(_, c)| c.is_control()) {
         Some((at, character)) => Err(NameError::Control { character, at }),
         None => Ok(()),
+    }
+}
+
+/// Decodes a name without a `String` in between: one command may have 10,000 names.
+struct NameVisitor;
+
+impl Visitor<'_> for NameVisitor {
+    type Value = Arc<str>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a string")
+    }
+
+    fn visit_str<E: de::Error>(self, name: &str) -> Result<Arc<str>, E> {
+        check(name).map_err(E::custom)?;
+        Ok(Arc::from(name))
     }
 }
 
@@ -49,8 +70,8 @@ macro_rules! name {
         ///
         /// # Invariants
         /// - 1 to [`NAME_BYTES_MAX`] bytes, no control characters; decoding checks it too.
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[serde(try_from = "String", into = "String")]
+        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+        #[serde(transparent)]
         pub struct $name(Arc<str>);
 
         impl $name {
@@ -67,6 +88,12 @@ macro_rules! name {
             #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
+            }
+        }
+
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                from.deserialize_string(NameVisitor).map(Self)
             }
         }
 

@@ -1,13 +1,12 @@
 //! State shared by a session's driver and its handles: what it believes, readable without a lock.
 
-use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use foldhash::fast::RandomState;
-use indexmap::IndexMap;
+use indexmap::{IndexMap, IndexSet};
 use quorate_types::{FencingToken, GroupName, Time};
 use quorate_wire::api::{Directive, NodeDown, Report, TenureId};
 use tokio::runtime::Handle;
@@ -44,7 +43,7 @@ pub(crate) struct Shared {
     /// Number of events that the owner has taken so far.
     pub(crate) taken: AtomicU64,
     /// The groups that the session contends for, as far as this side knows.
-    standing: Mutex<BTreeSet<GroupName>>,
+    standing: Mutex<IndexSet<GroupName, RandomState>>,
     /// Notified after each change of belief.
     changed: Notify,
     belief: Mutex<Belief>,
@@ -146,7 +145,7 @@ impl Shared {
     }
 
     /// The groups that the session contends for.
-    pub(crate) fn standing(&self) -> MutexGuard<'_, BTreeSet<GroupName>> {
+    pub(crate) fn standing(&self) -> MutexGuard<'_, IndexSet<GroupName, RandomState>> {
         let standing = self.standing.lock();
         standing.expect("nothing panics while it holds this lock")
     }

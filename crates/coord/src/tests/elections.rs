@@ -46,6 +46,41 @@ fn priority_then_locality_then_load_decide() {
 }
 
 #[test]
+fn each_group_of_a_long_list_gets_its_own_spec_in_any_order() {
+    let mut w = World::new();
+    let session = w.open("a");
+    let name = |n: i32| format!("g/{n:02}");
+    let groups = (0..40).map(|n| (group(&name(n)), plain())).collect();
+    done(&w.apply(Command::CreateGroups { groups }));
+    let spec = |n: i32| ContenderSpec {
+        priority: n / 7,
+        configuration: ProposedConfiguration {
+            endpoints: vec![format!("host:{}", n / 10)],
+            ..ProposedConfiguration::default()
+        },
+    };
+    let order = (0..25).chain((25..40).rev());
+    let groups = order.map(|n| (group(&name(n)), spec(n))).collect();
+    done(&w.apply(Command::Contend { session, groups }));
+    for n in 0..40 {
+        let found = w.group(&name(n)).contenders.get(&session.id).unwrap();
+        assert_eq!(found.priority, spec(n).priority, "{n}");
+        assert_eq!(*found.configuration, spec(n).configuration, "{n}");
+    }
+}
+
+#[test]
+fn a_list_that_names_a_group_twice_creates_none() {
+    for names in [["a", "b", "b"], ["b", "a", "b"]] {
+        let mut w = World::new();
+        let groups = names.map(|name| (group(name), plain())).into();
+        let outcome = w.apply(Command::CreateGroups { groups });
+        assert!(matches!(outcome, Err(Rejection::GroupExists { .. })));
+        assert_eq!(w.stored().group_count(), 0);
+    }
+}
+
+#[test]
 fn required_labels_keep_others_out() {
     let mut w = World::new();
     let (a, b) = (w.open_spec(zoned("a", "x")), w.open_spec(zoned("b", "y")));
