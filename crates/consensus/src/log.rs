@@ -155,14 +155,14 @@ impl<C: Payload> Log<C> {
         self.lower_durable(LogIndex(from.0 - 1));
     }
 
-    /// Drops the entries up to `through` from memory, and returns the new base.
-    pub(crate) fn compact_through(&mut self, through: LogIndex) -> LogPosition {
+    /// Takes out the entries up to `through`, which becomes the base.
+    pub(crate) fn compact_through(&mut self, through: LogIndex) -> Vec<Entry<C>> {
         let offset = self
             .offset(through)
             .expect("compaction moves the base forward");
         self.base = self.entries[offset].position();
-        self.entries.drain(..=offset);
-        self.base
+        let kept = self.entries.split_off(offset + 1);
+        std::mem::replace(&mut self.entries, kept)
     }
 
     /// Drops all entries. The log then starts after `base`, which a snapshot covers.
@@ -340,7 +340,9 @@ mod tests {
     #[test]
     fn compaction_keeps_the_rest_addressable() {
         let mut log = Log::new(at(0, 0), (1..=5).map(|index| entry(index, 1)).collect());
-        assert_eq!(log.compact_through(LogIndex(3)), at(3, 1));
+        let compacted = log.compact_through(LogIndex(3));
+        assert_eq!(compacted.last().map(Entry::position), Some(at(3, 1)));
+        assert_eq!(log.base(), at(3, 1));
         assert_eq!(log.term_at(LogIndex(3)), Some(Term(1)));
         assert_eq!(log.term_at(LogIndex(2)), None);
         assert_eq!(log.slice(LogIndex(4), LogIndex(5)).len(), 2);

@@ -10,7 +10,7 @@ use crate::fingerprint::hash_snapshot;
 use crate::history::History;
 use crate::progress::Sending;
 use crate::{
-    Consensus, LogPosition, Message, Output, Payload, Rename, Role, RoundId, SnapshotMeta,
+    Consensus, Entry, LogPosition, Message, Output, Payload, Rename, Role, RoundId, SnapshotMeta,
 };
 
 /// Most bytes of the entries kept behind a snapshot. In memory they can take several times as much.
@@ -86,7 +86,7 @@ impl Incoming {
 impl<C: Payload> Consensus<C> {
     /// Handles the report that a snapshot of the applied state is durable. Compacts the log up to
     /// it, except for the last `retain` entries, so that slightly slow followers need no snapshot.
-    /// Of these it keeps no more than 8 MiB.
+    /// Of these it keeps no more than 8 MiB. Returns the entries that left the log.
     ///
     /// # Panics
     /// If the snapshot covers more than is committed.
@@ -96,9 +96,10 @@ impl<C: Payload> Consensus<C> {
         meta: SnapshotMeta,
         retain: u64,
         out: &mut Vec<Output<C>>,
-    ) {
+    ) -> Vec<Entry<C>> {
+        let mut compacted = Vec::new();
         if self.stopped || meta.last.index <= self.snapshot.last.index {
-            return;
+            return compacted;
         }
         assert!(
             meta.last.index <= self.commit,
@@ -117,11 +118,13 @@ impl<C: Payload> Consensus<C> {
             .min(self.droppable());
         self.snapshot = meta;
         if through > self.log.base().index {
-            let base = self.log.compact_through(through);
+            compacted = self.log.compact_through(through);
+            let base = self.log.base();
             self.history.note_compacted(base.index);
             self.persist(None, Some(base), Vec::new(), out);
         }
         self.flush(out);
+        compacted
     }
 
     /// Handles the report that a piece from [`Output::WriteSnapshotChunk`] was written. The next

@@ -14,10 +14,8 @@ use crate::pending::Origin;
 use crate::record::apply_configuration;
 use crate::replica::Replica;
 use crate::revocation::Revocations;
+use crate::snapshot_pace::{self, SnapshotPace};
 use crate::witness::bare;
-
-/// A log of this size is reason enough for a snapshot, unless the state is large.
-const SNAPSHOT_LOG_BYTES: u64 = 32 << 20;
 
 /// How far this replica has applied, published and saved entries.
 #[derive(Debug)]
@@ -39,8 +37,7 @@ pub(crate) struct Applied {
     clocks: Option<(ClusterTime, WallTime)>,
     /// The last entry that a saved snapshot covers.
     snapshot: LogIndex,
-    /// The approximate size of the entries applied since the last snapshot was ordered.
-    bytes: u64,
+    pace: SnapshotPace,
     /// The snapshot being saved.
     saving: Option<SnapshotMeta>,
     /// The snapshot being saved from which this witness starts.
@@ -61,7 +58,7 @@ impl Applied {
             reset: false,
             clocks: None,
             snapshot: index,
-            bytes: 0,
+            pace: SnapshotPace::default(),
             saving: None,
             starting: None,
             wants_snapshot: false,
@@ -181,7 +178,7 @@ impl Replica {
     ) {
         let trace = match &entry.body {
             Body::Command(envelope) => {
-                self.applied.bytes += envelope.size_bytes() as u64;
+                self.applied.pace.applied(envelope.size_bytes() as u64, now);
                 if envelope.wall > WallTime::default() {
                     self.applied.clocks = Some((envelope.cluster_time, envelope.wall));
                 }
@@ -269,17 +266,8 @@ impl Replica {
         }
     }
 
-    /// Whether to save a snapshot now (docs/storage.md#when-a-snapshot-is-saved). A large state makes
-    /// each snapshot expensive; a long log takes memory, and time at the next start.
-    fn is_snapshot_due(&self, since: u64) -> bool {
-        let (log, state) = (self.applied.bytes, self.state.kv().size_bytes());
-        let is_large = state / 8 > SNAPSHOT_LOG_BYTES;
-        log >= SNAPSHOT_LOG_BYTES.max(state / 8)
-            || since >= self.config.snapshot_entries && !is_large
-    }
-
     /// Orders a snapshot if enough was applied since the last one. Only one at a time.
-    pub(crate) fn maybe_snapshot(&mut self, out: &mut Vec<Output>) {
+    pub(crate) fn maybe_snapshot(&mut self, now: Time, out: &mut Vec<Output>) {
         // A witness covers only what its log need not keep.
         let through = if self.is_witness() {
             self.consensus.droppable()
@@ -289,12 +277,14 @@ impl Replica {
         let since = through.0.saturating_sub(self.applied.snapshot.0);
         // The snapshot of a witness changes only with its position in the log.
         let is_wanted = self.applied.wants_snapshot && (since > 0 || !self.is_witness());
-        let is_due = self.is_snapshot_due(since);
+        let state_bytes = snapshot_pace::size_bytes(&self.state);
+        let has_many = since >= self.config.snapshot_entries;
+        let is_due = self.applied.pace.is_due(state_bytes, has_many, now);
         if !(is_due || is_wanted) || self.applied.saving.is_some() || through == LogIndex::ZERO {
             return;
         }
         self.applied.wants_snapshot = false;
-        self.applied.bytes = 0;
+        self.applied.pace = SnapshotPace::default();
         if self.is_witness() {
             self.applied.saving = self.save_place(through, out);
             return;
@@ -328,8 +318,9 @@ impl Replica {
             self.applied.saving = None;
         }
         self.applied.snapshot = self.applied.snapshot.max(meta.last.index);
-        self.consensus
-            .on_snapshot_saved(now, meta, self.config.snapshot_retain, orders);
+        let retain = self.config.snapshot_retain;
+        let compacted = self.consensus.on_snapshot_saved(now, meta, retain, orders);
+        out.push(Output::Free(compacted));
     }
 
     /// The leader's snapshot replaces a state that is behind it.
@@ -366,6 +357,7 @@ impl Replica {
         self.applied.ahead = None;
         // The new state includes these entries.
         self.applied.unpublished.clear();
+        self.applied.pace = SnapshotPace::default();
         self.applied.reset = true;
         self.revocations = Revocations::from_state(self.config.drift, &self.state, now);
         self.silence.replaced(&self.state, now);

@@ -28,6 +28,7 @@ mod renewal;
 mod replica;
 mod revocation;
 mod silence;
+mod snapshot_pace;
 mod spread_pace;
 mod status;
 mod taken;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_consensus::{Configuration, FatalError, Role, SnapshotMeta, Write, WriteSeq};
+use quorate_consensus::{Configuration, Entry, FatalError, Role, SnapshotMeta, Write, WriteSeq};
 use quorate_coord::{Envelope, Event, State};
 use quorate_types::{ClusterTime, LogIndex, ReplicaId, Revision, Term, TraceId, WallTime};
 
@@ -55,6 +55,9 @@ pub enum Output {
         /// The version to save.
         state: Box<State>,
     },
+    /// Drop these entries, which a snapshot has replaced, off the step thread: freeing 100,000 of
+    /// them takes tens of milliseconds.
+    Free(Vec<Entry<Envelope>>),
     /// Read a piece of the newest snapshot file and send it in a
     /// [`Message::snapshot_chunk`](quorate_consensus::Message::snapshot_chunk).
     SendSnapshotChunk {

@@ -189,7 +189,7 @@ impl Replica {
         self.time_out_calls(now, out);
         self.pending
             .flush(self.known_leader, self.config.incarnation, out);
-        self.maybe_snapshot(out);
+        self.maybe_snapshot(now, out);
         self.tell_configuration(out);
         self.tell_key(now, out);
         self.take_ways(out, begun);

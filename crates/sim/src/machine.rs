@@ -439,6 +439,7 @@ impl World {
                     },
                 );
             }
+            Output::Free(_) => {}
             Output::DigestState { index, state } => {
                 self.later(server, Job::Digest { index, state });
             }

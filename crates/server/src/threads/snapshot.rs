@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Instant;
 
-use quorate_consensus::{Message, SnapshotMeta};
-use quorate_coord::State;
+use quorate_consensus::{Entry, Message, SnapshotMeta};
+use quorate_coord::{Envelope, State};
 use quorate_replica::{Input, PeerMessage, StateDigest};
 use quorate_storage::{OsDisk, SnapshotStore, StorageError};
 use quorate_types::{LogIndex, ReplicaId, Term};
@@ -32,6 +32,8 @@ pub(crate) enum Job {
     },
     /// Compute a state's digest, for comparison with the other servers'.
     Digest { index: LogIndex, state: Box<State> },
+    /// Drop the entries that a snapshot has replaced.
+    Free(Vec<Entry<Envelope>>),
     /// Remove a damaged snapshot that a newer one has replaced.
     Forget(quorate_storage::SnapshotMeta),
     /// Send a piece of a saved file.
@@ -95,6 +97,7 @@ impl SnapshotWorker {
         while let Ok(job) = jobs.recv() {
             match job {
                 Job::Save { meta, state } => self.save(meta, *state)?,
+                Job::Free(entries) => drop(entries),
                 Job::Forget(meta) => self.store.forget(meta)?,
                 Job::Digest { index, state } => {
                     let digest = StateDigest::of(&state);

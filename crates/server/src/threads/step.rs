@@ -4,11 +4,12 @@
 //! It also holds back messages until a write is durable, and numbers the calls. Other threads and
 //! tasks encode, sync and send, so that a step never waits.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use foldhash::HashMap;
 use quorate_consensus::{FatalError, Laggard, Role, WriteSeq};
 use quorate_coord::Event;
 use quorate_replica::{
@@ -68,7 +69,7 @@ impl StepThread {
             own: replica.id(),
             reach,
             held: VecDeque::new(),
-            responders: HashMap::new(),
+            responders: HashMap::default(),
             leaderless_since: Some(Instant::now()),
         };
         Self {
@@ -362,6 +363,7 @@ impl Hands {
                     data,
                 });
             }
+            Output::Free(entries) => return self.snapshot_job(Job::Free(entries)),
             Output::DigestState { index, state } => {
                 return self.snapshot_job(Job::Digest { index, state });
             }
