@@ -69,7 +69,8 @@ impl Default for LogOptions {
         Self {
             segment_bytes: 64 << 20,
             mirror_bytes: 256 << 10,
-            preallocate_bytes: 4 << 20,
+            // Writes wait for the zeros, and all servers reach their end with the same entry.
+            preallocate_bytes: 512 << 10,
             create_if_missing: true,
         }
     }
