@@ -30,6 +30,7 @@ mod gate;
 mod gateway;
 mod kv;
 mod lease;
+mod lease_ids;
 mod led;
 mod line;
 mod lock;
@@ -78,6 +79,7 @@ pub(crate) struct Etcd {
     /// processors to other calls.
     heavy: Arc<Semaphore>,
     quota: Arc<quota::Quota>,
+    lease_ids: Arc<lease_ids::LeaseIds>,
     passwords: passwords::Passwords,
     /// Calls that wait for keys to be deleted.
     waiting: Arc<waiting::Waiting>,
@@ -89,6 +91,7 @@ impl Etcd {
         Self {
             waiting: waiting::Waiting::new(Arc::clone(&api.publisher)),
             api,
+            lease_ids: Arc::default(),
             heavy: Arc::new(Semaphore::new(processors.div_ceil(2))),
             quota: Arc::new(quota::Quota::new(config.quota_bytes)),
             passwords: passwords::Passwords::new(config.bcrypt_cost, config.auth_token_ttl),

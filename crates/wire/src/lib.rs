@@ -11,6 +11,7 @@ mod convert;
 pub mod etcd;
 mod proof;
 mod service;
+mod small_buffers;
 
 pub use bytes::WireMessage;
 pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions};
@@ -18,6 +19,9 @@ pub use connection::{PolledLast, Unvectored};
 pub use convert::{error_of, never_sent};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
 pub use service::{refusal, routes};
+
+// For the generated code.
+use small_buffers::SmallBuffers;
 
 mod proto {
     #![expect(

@@ -31,7 +31,9 @@ fn generate(out: &Path) -> Result<(), Box<dyn Error>> {
     // Fields of type `Bytes` are slices of the received frame, or share the state's memory.
     let mut shared = Config::new();
     shared.disable_comments(["."]).bytes(["."]);
-    configure(out).compile_fds_with_config(compiler.file_descriptor_set(), shared)?;
+    configure(out)
+        .codec_path("crate::SmallBuffers")
+        .compile_fds_with_config(compiler.file_descriptor_set(), shared)?;
     Ok(())
 }
 

@@ -4,11 +4,12 @@
 //! them alive, and this API does not revoke them.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use quorate_coord::kv::{AuthStore, KvError};
-use quorate_coord::{Command, Rejection, Reply, Session};
+use quorate_coord::{Command, Reply, State};
 use quorate_replica::{Refusal, Request as Call, Response as Answer};
 use quorate_types::{SessionId, SessionKey};
 use quorate_wire::etcd::etcdserverpb as pb;
@@ -25,12 +26,31 @@ const KEEP_ALIVES_TOGETHER: usize = 256;
 /// How long to wait until it is known whether a session ends, in steps of [`ENDING_STEP`].
 const ENDING_STEPS_MAX: usize = 100;
 const ENDING_STEP: Duration = Duration::from_millis(50);
-/// Attempts to draw a random id that is free.
+/// Attempts to find an id that is free.
 const DRAWS_MAX: usize = 8;
 
 /// A TTL in whole seconds, rounded down, but at least 1.
 fn seconds(ttl_ms: u64) -> i64 {
     convert::signed((ttl_ms / 1_000).max(1))
+}
+
+/// The session of a lease, if there is one. Keeping it alive needs the right to write all its keys.
+fn renewable(state: &State, caller: &Caller, id: SessionId) -> Result<Option<SessionKey>, Status> {
+    let Some(session) = state.session(id) else {
+        return Ok(None);
+    };
+    // Lazily: without authentication, the keys are not looked up.
+    let mut keys = std::iter::once(id.0).flat_map(|id| state.kv().lease_keys(id).cloned());
+    caller.check(state.auth(), |auth, user| auth.check_lease(user, &mut keys))?;
+    let owned = state.allow_session(&caller.principal, session.key);
+    owned.map_err(|rejection| errors::of_rejection(&rejection))?;
+    match &session.node {
+        None => Ok(Some(session.key)),
+        Some(node) => Err(errors::of_kv(&KvError::LeaseIsNode {
+            lease: id.0,
+            node: node.to_string(),
+        })),
+    }
 }
 
 impl Etcd {
@@ -47,42 +67,32 @@ impl Etcd {
         }
     }
 
-    /// A lease's session. If this server knows none, it first catches up with what is committed.
-    async fn session(&self, id: i64) -> Result<Option<Session>, Status> {
-        let Ok(id) = u64::try_from(id) else {
+    /// The session of a lease that the caller may keep alive. If this server knows none, it first
+    /// catches up with what is committed.
+    async fn session(&self, caller: &Caller, id: i64) -> Result<Option<SessionKey>, Status> {
+        let Ok(id) = u64::try_from(id).map(SessionId) else {
             return Ok(None);
         };
-        let here = |state: &quorate_coord::State| state.session(SessionId(id)).cloned();
-        if let Some(found) = here(&self.api.publisher.version().state) {
+        if let Some(found) = renewable(&self.api.publisher.version().state, caller, id)? {
             return Ok(Some(found));
         }
-        Ok(here(&self.newest().await?.state))
+        renewable(&self.newest().await?.state, caller, id)
     }
 
     /// Keeps a lease alive and returns its TTL; 0 if there is no such lease.
     async fn keep_alive(&self, caller: &Caller, id: i64) -> Result<i64, Status> {
         for _ in 0..ENDING_STEPS_MAX {
-            let Some(session) = self.session(id).await? else {
+            let Some(session) = self.session(caller, id).await? else {
                 return Ok(0);
             };
-            self.check_lease(caller, session.key)?;
-            if let Some(node) = &session.node {
-                return Err(errors::of_kv(&KvError::LeaseIsNode {
-                    lease: session.key.id.0,
-                    node: node.to_string(),
-                }));
-            }
-            let call = Call::KeepAlive {
-                session: session.key,
-                seq: 0,
-            };
+            let call = Call::KeepAlive { session, seq: 0 };
             match self.api.calls.call(call).await {
                 Answer::KeptAlive { ttl_ms, .. } => return Ok(seconds(ttl_ms)),
                 // This server may lag, and show a lease that ended and whose id was granted again.
                 Answer::SessionGone { .. } => {
                     let now = self.newest().await?;
-                    let found = now.state.session(session.key.id);
-                    if found.is_none_or(|found| found.key == session.key) {
+                    let found = now.state.session(session.id);
+                    if found.is_none_or(|found| found.key == session) {
                         return Ok(0);
                     }
                 }
@@ -93,17 +103,6 @@ impl Etcd {
             }
         }
         Err(errors::timed_out())
-    }
-
-    /// Keeping a lease alive needs the right to write all its keys.
-    fn check_lease(&self, caller: &Caller, session: SessionKey) -> Result<(), Status> {
-        let version = self.api.publisher.version();
-        let mut keys = version.state.kv().lease_keys(session.id.0).cloned();
-        caller.check(version.state.auth(), |auth, user| {
-            auth.check_lease(user, &mut keys)
-        })?;
-        let owned = version.state.allow_session(&caller.principal, session);
-        owned.map_err(|rejection| errors::of_rejection(&rejection))
     }
 
     /// Milliseconds until a session expires, from the leader's memory.
@@ -170,12 +169,13 @@ impl Lease for Etcd {
         request: Request<Streaming<pb::LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let caller = self.caller(&request)?;
-        let etcd = self.clone();
+        let shared = Arc::new((self.clone(), caller));
         let answers = request.into_inner().map(move |request| {
-            let (etcd, caller) = (etcd.clone(), caller.clone());
+            let shared = Arc::clone(&shared);
             async move {
+                let (etcd, caller) = &*shared;
                 let id = request?.id;
-                let ttl = etcd.keep_alive(&caller, id).await?;
+                let ttl = etcd.keep_alive(caller, id).await?;
                 Ok(pb::LeaseKeepAliveResponse {
                     header: Some(etcd.header(etcd.revision_now())),
                     id,
@@ -271,26 +271,23 @@ impl Lease for Etcd {
 }
 
 impl Etcd {
-    /// Grants a lease with a random id: clients of etcd expect that two servers never choose the
-    /// same.
+    /// Grants a lease with an id that this server chooses.
     pub(super) async fn grant_any(
         &self,
         caller: &Caller,
         ttl: i64,
     ) -> Result<(SessionKey, u64), Status> {
-        let exists = errors::of_rejection(&Rejection::Kv(KvError::LeaseExists { lease: 0 }));
+        let exists = || errors::of_kv(&KvError::LeaseExists { lease: 0 });
         for _ in 0..DRAWS_MAX {
-            let drawn = crate::clock::random_u64()
+            let id = self
+                .lease_ids
+                .next()
                 .map_err(|error| Status::unavailable(format!("quorate: draw an id: {error}")))?;
-            let id = drawn >> 1;
-            if id == 0 {
-                continue;
-            }
             match self.grant(caller, id, ttl).await {
-                Err(error) if error.message() == exists.message() => {}
+                Err(error) if error.message() == exists().message() => self.lease_ids.skip_run(),
                 result => return result,
             }
         }
-        Err(exists)
+        Err(exists())
     }
 }
