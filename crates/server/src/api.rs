@@ -46,6 +46,7 @@ use crate::membership::Known;
 use crate::metrics::Metrics;
 use crate::peer::{Levels, Peers};
 use crate::publish::kv_hub::KvHub;
+use crate::publish::node_hub::NodeHub;
 use crate::publish::{Publisher, Version};
 use crate::record::RecordView;
 use crate::server::CALL_TIMEOUT;
@@ -86,6 +87,7 @@ pub(crate) struct ApiState {
     pub(crate) timing: TimingConfig,
     pub(crate) calls: Calls,
     pub(crate) publisher: Arc<Publisher>,
+    pub(crate) node_hub: Arc<NodeHub>,
     pub(crate) kv_hub: Arc<KvHub>,
     pub(crate) role: tokio::sync::watch::Receiver<RoleView>,
     pub(crate) metrics: Arc<Metrics>,
@@ -236,7 +238,7 @@ impl ApiState {
         known: Revision,
         changed_at: impl Fn(&State) -> Revision,
     ) -> Result<Arc<Version>, ApiError> {
-        let mut changes = self.publisher.changes();
+        let mut changes = self.publisher.assignments();
         let changed = async {
             loop {
                 changes.borrow_and_update();

@@ -14,11 +14,12 @@ use quorate_coord::{Event, SharedDirective, State};
 use quorate_replica::{AppliedEntry, Feed, FeedLimits, Next, Place, Published};
 use quorate_types::{ClusterTime, GroupKey, LogIndex, Revision, SessionKey, WallTime};
 use quorate_wire::api::GroupState;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use crate::api::deltas::{self, Delta};
 
 pub(crate) mod kv_hub;
+pub(crate) mod node_hub;
 pub(crate) mod recent;
 mod waiting;
 
@@ -59,15 +60,19 @@ impl Version {
 /// Batches with more events than this are indexed and freed where no other task has to wait.
 const LARGE_EVENTS: usize = 10_000;
 
-/// The changes from one version to the next.
+/// The changes from one version to the next that nodes or watchers of groups must hear of.
 pub(crate) struct Batch {
-    pub(crate) applied: Vec<AppliedEntry>,
+    applied: Vec<AppliedEntry>,
     events: usize,
+    /// Users or roles changed, so every stream must check its caller again.
+    changes_rights: bool,
     /// The states of the deleted groups, from before this batch.
     deleted: HashMap<GroupKey, GroupState>,
-    sessions: OnceLock<HashMap<SessionKey, Told>>,
+    sessions: OnceLock<BySession>,
     deltas: OnceLock<Vec<Delta>>,
 }
+
+type BySession = foldhash::HashMap<SessionKey, Told>;
 
 /// A batch's events for one session.
 #[derive(Default)]
@@ -93,6 +98,10 @@ pub(crate) struct Publisher {
     version: ArcSwap<Version>,
     ring: Mutex<Feed<Arc<Batch>>>,
     applied: watch::Sender<(LogIndex, Revision)>,
+    /// Notified when the ring changes. Writes of keys leave it alone.
+    ring_changed: Notify,
+    /// When steps of operations, and shards, were last assigned to nodes.
+    assigned: watch::Sender<[Revision; 2]>,
     waiting: Waiting,
 }
 
@@ -101,6 +110,8 @@ impl Publisher {
         let applied = state.applied().0;
         let revision = state.revision();
         Self {
+            ring_changed: Notify::new(),
+            assigned: watch::Sender::new(assigned_at(&state)),
             version: ArcSwap::from_pointee(Version {
                 state,
                 applied,
@@ -131,23 +142,18 @@ impl Publisher {
         self.lock().at(place)
     }
 
-    /// Waits for the batch at a place; `None` if the stream has fallen out of the ring. `changes`
-    /// comes from [`changes`](Self::changes).
-    pub(crate) async fn next(
-        &self,
-        place: &mut Place,
-        changes: &mut watch::Receiver<(LogIndex, Revision)>,
-    ) -> Option<Arc<Batch>> {
+    /// Waits for the batch at a place; `None` if the stream has fallen out of the ring.
+    pub(crate) async fn next(&self, place: &mut Place) -> Option<Arc<Batch>> {
         loop {
-            // Mark as seen before looking, so that a later publication wakes the wait.
-            changes.borrow_and_update();
+            // Before looking, so that a later publication ends the wait.
+            let changed = self.ring_changed.notified();
             match self.at(*place) {
                 Next::Batch(batch) => {
                     *place = place.next();
                     return Some(batch);
                 }
                 Next::Lagged => return None,
-                Next::Pending => changes.changed().await.expect("self holds the sender"),
+                Next::Pending => changed.await,
             }
         }
     }
@@ -173,6 +179,11 @@ impl Publisher {
         self.applied.subscribe()
     }
 
+    /// A receiver that is notified of versions that assign steps or shards to nodes.
+    pub(crate) fn assignments(&self) -> watch::Receiver<[Revision; 2]> {
+        self.assigned.subscribe()
+    }
+
     /// Waits for a version that includes `index` and `revision`.
     pub(crate) async fn reached(&self, index: LogIndex, revision: Revision) -> Arc<Version> {
         if let Some(applied) = self.waiting.until(index, || self.version().applied) {
@@ -193,8 +204,13 @@ impl Publisher {
     pub(crate) fn publish(&self, published: Published) -> Option<Retired> {
         let applied = published.state.applied().0;
         let revision = published.state.revision();
-        let batch = (!published.reset)
-            .then(|| Arc::new(Batch::new(published.applied, &self.version.load().state)));
+        let assigned = assigned_at(&published.state);
+        let batch = Batch::of(
+            published.applied,
+            &self.version.load().state,
+            &published.state,
+        );
+        let changes_ring = published.reset || batch.is_some();
         let retired = {
             let mut ring = self.lock();
             let before = self.version.load().clocks;
@@ -203,14 +219,15 @@ impl Publisher {
                 applied,
                 clocks: published.clocks.or(before),
             }));
-            let is_large = batch.as_ref().is_none_or(|batch| batch.is_large());
+            let is_large = published.reset || batch.as_ref().is_some_and(Batch::is_large);
             let batches = match batch {
+                // The changes are not known: all earlier places become `Lagged`.
+                _ if published.reset => ring.reset(),
                 Some(batch) => {
                     let events = batch.events;
-                    ring.push(batch, events)
+                    ring.push(Arc::new(batch), events)
                 }
-                // The changes are not known: all earlier places become `Lagged`.
-                None => ring.reset(),
+                None => Vec::new(),
             };
             (is_large || batches.iter().any(|batch| batch.is_large())).then_some(Retired {
                 _version: before,
@@ -219,20 +236,35 @@ impl Publisher {
         };
         self.waiting.wake(applied);
         self.applied.send_replace((applied, revision));
+        if changes_ring {
+            self.ring_changed.notify_waiters();
+        }
+        self.assigned
+            .send_if_modified(|known| std::mem::replace(known, assigned) != assigned);
         retired
     }
 }
 
+fn assigned_at(state: &State) -> [Revision; 2] {
+    [state.ordered_at(), state.shards_changed_at()]
+}
+
 impl Batch {
-    fn new(applied: Vec<AppliedEntry>, before: &State) -> Self {
-        let deleted = deltas::before_deletion(&applied, before);
-        Self {
+    /// `None` if no stream needs to hear of these entries, as with writes of keys and new leases.
+    fn of(mut applied: Vec<AppliedEntry>, before: &State, after: &State) -> Option<Self> {
+        let is_news =
+            |event: &Event| !matches!(event, Event::SessionOpened { .. } | Event::Recorded { .. });
+        applied.retain(|entry| entry.events.iter().any(is_news));
+        applied.shrink_to_fit();
+        let changes_rights = before.auth().revision() != after.auth().revision();
+        (changes_rights || !applied.is_empty()).then(|| Self {
             events: applied.iter().map(|entry| entry.events.len()).sum(),
+            deleted: deltas::before_deletion(&applied, before),
             applied,
-            deleted,
+            changes_rights,
             sessions: OnceLock::new(),
             deltas: OnceLock::new(),
-        }
+        })
     }
 
     fn is_large(&self) -> bool {
@@ -257,16 +289,19 @@ impl Batch {
         deltas
     }
 
-    /// The revision after this batch.
+    /// The revision of its last change.
     pub(crate) fn revision(&self) -> Revision {
         self.applied
             .last()
             .map_or(Revision::ZERO, |entry| entry.revision)
     }
 
+    fn sessions(&self) -> &BySession {
+        self.once(&self.sessions, || by_session(&self.applied))
+    }
+
     fn told(&self, session: SessionKey) -> Option<&Told> {
-        let sessions = self.once(&self.sessions, || by_session(&self.applied));
-        sessions.get(&session)
+        self.sessions().get(&session)
     }
 
     /// The session's directive at a position among its own, so that a stream need not read all
@@ -289,8 +324,8 @@ impl Batch {
     }
 }
 
-fn by_session(applied: &[AppliedEntry]) -> HashMap<SessionKey, Told> {
-    let mut sessions: HashMap<SessionKey, Told> = HashMap::new();
+fn by_session(applied: &[AppliedEntry]) -> BySession {
+    let mut sessions = BySession::default();
     for (at, entry) in applied.iter().enumerate() {
         for (position, event) in entry.events.iter().enumerate() {
             match event {
@@ -310,11 +345,25 @@ fn by_session(applied: &[AppliedEntry]) -> HashMap<SessionKey, Told> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_types::{Term, TraceId};
+    use quorate_types::{Cause, SessionId, Term, TraceId};
 
     use super::*;
 
-    fn applied(index: u64, events: Vec<Event>) -> Published {
+    pub(super) fn session(id: u64) -> SessionKey {
+        SessionKey {
+            id: SessionId(id),
+            created: Revision(1),
+        }
+    }
+
+    pub(super) fn ended(id: u64) -> Event {
+        Event::SessionEnded {
+            session: session(id),
+            cause: Cause::Closed,
+        }
+    }
+
+    pub(super) fn applied(index: u64, events: Vec<Event>) -> Published {
         let mut state = State::new();
         state.note_applied(LogIndex(index), Term(1));
         let entry = AppliedEntry {
@@ -336,15 +385,27 @@ mod tests {
     #[test]
     fn a_place_taken_with_a_version_misses_nothing_and_repeats_nothing() {
         let publisher = Publisher::new(State::new(), None);
-        publisher.publish(applied(1, Vec::new()));
+        publisher.publish(applied(1, vec![ended(1)]));
         let (version, place) = publisher.subscribe();
         assert_eq!(version.applied, LogIndex(1));
         assert!(matches!(publisher.at(place), Next::Pending));
-        publisher.publish(applied(2, Vec::new()));
+        publisher.publish(applied(2, vec![ended(2)]));
         let Next::Batch(batch) = publisher.at(place) else {
             panic!("the batch is not there")
         };
         assert_eq!(batch.applied[0].index, LogIndex(2));
+    }
+
+    #[test]
+    fn writes_of_keys_and_new_leases_wake_no_stream() {
+        let publisher = Publisher::new(State::new(), None);
+        let ((_, place), assignments) = (publisher.subscribe(), publisher.assignments());
+        let (session, ttl_ms) = (session(1), 1_000);
+        publisher.publish(applied(1, Vec::new()));
+        publisher.publish(applied(2, vec![Event::SessionOpened { session, ttl_ms }]));
+        assert_eq!(publisher.version().applied, LogIndex(2));
+        assert!(matches!(publisher.at(place), Next::Pending));
+        assert!(!assignments.has_changed().unwrap());
     }
 
     #[test]
@@ -363,10 +424,7 @@ mod tests {
     fn who_falls_out_of_the_ring_is_told_and_so_is_everybody_after_a_reset() {
         let publisher = Publisher::new(State::new(), None);
         let (_, place) = publisher.subscribe();
-        let session = SessionKey {
-            id: quorate_types::SessionId(1),
-            created: Revision(1),
-        };
+        let session = session(1);
         let many = vec![Event::SessionRevoked { session }; RING.events_max / 2 + 1];
         publisher.publish(applied(1, many.clone()));
         assert!(matches!(publisher.at(place), Next::Batch(_)));

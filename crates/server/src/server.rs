@@ -22,6 +22,7 @@ use crate::membership::{self, Known, Roster};
 use crate::metrics::Metrics;
 use crate::peer::{self, Introduction, Levels, PeerListener, Peers};
 use crate::publish::kv_hub::KvHub;
+use crate::publish::node_hub::NodeHub;
 use crate::publish::{Clocks, Publisher};
 use crate::stop::{Stop, StopReason};
 use crate::threads::inbox::Inbox;
@@ -377,6 +378,8 @@ fn start(
         Arc::clone(&metrics),
         config.key_space.watch_progress_notify_interval,
     );
+    let (node_hub, dispatching) = NodeHub::new(Arc::clone(&publisher));
+    runtime.spawn(dispatching);
     let api = Arc::new(ApiState {
         cluster: config.cluster_id(),
         own,
@@ -398,6 +401,7 @@ fn start(
             metrics: Arc::clone(&metrics),
         },
         publisher: Arc::clone(&publisher),
+        node_hub,
         kv_hub: Arc::clone(&kv_hub),
         role: role.clone(),
         metrics: Arc::clone(&metrics),

@@ -298,12 +298,11 @@ impl<'a> NodeStream<'a> {
 
     async fn serve(&mut self, mut up: ApiStream<NodeUp>) -> Result<std::convert::Infallible, End> {
         let down = self.down;
-        let mut changes = self.api.publisher.changes();
         let mut is_first = true;
         // Who may no longer contend gets no further keep-alives through, so the session ends.
         let mut right = StandingRight::new(self.caller.principal.clone(), Action::Contend, None);
         loop {
-            let (version, mut place) = self.api.publisher.subscribe();
+            let (version, mut batches) = self.api.node_hub.subscribe(self.cursor.session());
             if let Err(denied) = right.check(&version.state) {
                 return Err(refuse(self.down, denied).await);
             }
@@ -327,7 +326,7 @@ impl<'a> NodeStream<'a> {
                             break;
                         }
                     }
-                    next = self.api.publisher.next(&mut place, &mut changes), if self.batch.is_none() => {
+                    next = batches.next(), if self.batch.is_none() => {
                         let Some(batch) = next else { break };
                         if let Err(denied) = right.check(&self.api.publisher.version().state) {
                             return Err(refuse(self.down, denied).await);

@@ -100,7 +100,6 @@ async fn watch(
     right: &mut StandingRight,
     sender: &Sender,
 ) -> Result<std::convert::Infallible, Gone> {
-    let mut changes = api.publisher.changes();
     loop {
         let (version, mut place) = api.publisher.subscribe();
         check(right, &version.state, sender).await?;
@@ -111,8 +110,12 @@ async fn watch(
         progress.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let next = tokio::select! {
-                next = api.publisher.next(&mut place, &mut changes) => next,
+                next = api.publisher.next(&mut place) => next,
                 _ = progress.tick() => {
+                    // The ring leaves out revisions that no stream needs to hear of.
+                    if let (newest, end) = api.publisher.subscribe() && end == place {
+                        delivered = newest.state.revision();
+                    }
                     if told < delivered {
                         send(sender, WatchItem::Progress { revision: delivered }).await?;
                         told = delivered;

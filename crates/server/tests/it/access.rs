@@ -15,7 +15,7 @@ use tonic::codegen::Service;
 use tonic::transport::Channel;
 
 use crate::auth::{User, start};
-use crate::support::{Cluster, TIMEOUT, create_names, group, mutation};
+use crate::support::{Cluster, Node, TIMEOUT, create_names, group, mutation};
 
 /// Where roles other than `admin` reach in most tests.
 const ORDERS: &str = "orders/";
@@ -224,6 +224,17 @@ async fn a_watch_ends_when_its_right_does() {
         }
     };
     assert_eq!(ended.unwrap_err().kind, ApiErrorKind::PermissionDenied);
+}
+
+#[tokio::test]
+async fn the_stream_of_an_idle_node_ends_when_its_right_does() {
+    let (cluster, nobody) = guarded(ORDERS).await;
+    let node = Node::open(&client_of(&cluster, &nobody, "node").await, "idle", 10_000).await;
+    let admin = client_of(&cluster, &nobody, "admin").await;
+    let revoke = AccessChange::Revoke(role("node", AccessRole::Node, ORDERS));
+    change(&admin, revoke).await.unwrap();
+    let told = node.until("the end of the stream", |told| told.ended).await;
+    assert_eq!(told.refused.unwrap().kind, ApiErrorKind::PermissionDenied);
 }
 
 #[tokio::test]

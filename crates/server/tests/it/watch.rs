@@ -91,6 +91,22 @@ impl Picture {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_watch_is_told_of_revisions_that_change_no_leader() {
+    let cluster = Cluster::start(1).await;
+    let client = cluster.client(cluster.leader().await).await;
+    let groups = names("w", 1);
+    create_names(&client, &groups).await;
+    let mut holder = Node::open(&client, "holder", 10_000).await;
+    let mut other = Node::open(&client, "other", 10_000).await;
+    let led = holder.contend(&groups).await.unwrap();
+    let mut picture = Picture::new(&client, "w/", led.revision).await;
+    let stood = other.contend(&groups).await.unwrap();
+    assert!(stood.revision > picture.revision);
+    picture.until(stood.revision).await;
+    assert_eq!(picture.deltas, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_watch_that_starts_amid_changes_ends_with_the_same_picture_as_a_read() {
     let cluster = Cluster::start(3).await;
     cluster.leader().await;
