@@ -339,7 +339,7 @@ impl Step<'_> {
             }
             let led_before = before.phase != Phase::Revoking
                 && before.tenure.as_ref().and_then(|held| held.node.as_ref()) == Some(to);
-            if led_before && self.is_ordered_away(group) {
+            if led_before && self.is_ordered_away(before) {
                 return Some("the node already held the group, and lost it");
             }
             if has_it && after.phase == Phase::Revoking && !is_next {
@@ -367,11 +367,13 @@ impl Step<'_> {
         !has_part && most > 0 && node.load.tenures >= most
     }
 
-    /// Whether this entry moved the group by order.
-    fn is_ordered_away(&self, name: &GroupName) -> bool {
+    /// Whether this entry moved the group's tenure by order. If the tenure ran out first, in the
+    /// same entry, the order rightly ends that of another node.
+    fn is_ordered_away(&self, before: &Group) -> bool {
+        let held = before.tenure_key();
         self.entry.events.iter().any(|event| {
-            matches!(event, Event::Transition { group, cause: Cause::Ordered, .. }
-                if group.name == *name)
+            matches!(event, Event::Transition { tenure, cause: Cause::Ordered, .. }
+                if Some(&tenure.key) == held.as_ref())
         })
     }
 
