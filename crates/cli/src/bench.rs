@@ -1,5 +1,6 @@
 //! `quorate bench`: measures how fast servers answer, ours or those of any etcd.
 
+mod bystander;
 mod case;
 mod chart;
 mod compare;
@@ -40,6 +41,7 @@ A case is an operation and a number, mostly how many are under way at a time:
   revoke@N        revoke a lease
   watch@N         send 300 writes a second to N watchers
   elect@N         revoke a leader's lease, which N candidates watch
+  create@N        create N groups
   contend@N       three nodes stand in N groups
   take-over@N     the leader of N groups leaves, and others take over
   leave@N         ten nodes lead N groups, and one of them leaves
@@ -137,6 +139,7 @@ impl BenchArgs {
         }
         if context.format() == Format::Table {
             output::table(&table(&outcomes))?;
+            outcomes.iter().for_each(Outcome::print_keep_alives);
         }
         Ok(0)
     }
@@ -146,7 +149,9 @@ async fn measure(endpoints: &[String], case: Case, settings: Settings) -> anyhow
     match case.work {
         Work::Watch => fanout::watch(endpoints, case, settings).await,
         Work::Elect => fanout::elect(endpoints, case, settings).await,
-        Work::Contend | Work::TakeOver | Work::Leave => groups::measure(endpoints, case).await,
+        Work::Create | Work::Contend | Work::TakeOver | Work::Leave => {
+            groups::measure(endpoints, case).await
+        }
         Work::LoseZone => zones::measure(endpoints, case).await,
         Work::Repeat(operation) => load::measure(endpoints, case, operation, settings).await,
         Work::Failover => Err(Failure::usage(format!(

@@ -12,6 +12,7 @@ pub(crate) enum Work {
     Repeat(Operation),
     Watch,
     Elect,
+    Create,
     Contend,
     TakeOver,
     Leave,
@@ -31,7 +32,7 @@ pub(crate) enum Operation {
     Revoke,
 }
 
-const NAMES: [(&str, Work); 14] = [
+const NAMES: [(&str, Work); 15] = [
     ("put", Work::Repeat(Operation::Put)),
     ("range", Work::Repeat(Operation::Range)),
     ("serializable", Work::Repeat(Operation::Serializable)),
@@ -41,6 +42,7 @@ const NAMES: [(&str, Work); 14] = [
     ("revoke", Work::Repeat(Operation::Revoke)),
     ("watch", Work::Watch),
     ("elect", Work::Elect),
+    ("create", Work::Create),
     ("contend", Work::Contend),
     ("take-over", Work::TakeOver),
     ("leave", Work::Leave),
@@ -53,14 +55,14 @@ impl Work {
     pub(super) const fn needs_groups(self) -> bool {
         matches!(
             self,
-            Self::Contend | Self::TakeOver | Self::Leave | Self::LoseZone
+            Self::Create | Self::Contend | Self::TakeOver | Self::Leave | Self::LoseZone
         )
     }
 
     /// The number after `@` if none is given, and its maximum.
     const fn numbers(self) -> (usize, usize) {
         match self {
-            Self::Contend | Self::TakeOver | Self::Leave => (10_000, 1_000_000),
+            Self::Create | Self::Contend | Self::TakeOver | Self::Leave => (10_000, 1_000_000),
             Self::LoseZone => (1_000, 10_000),
             Self::Failover => (3, 100),
             _ => (128, 10_000),
@@ -85,7 +87,7 @@ impl Case {
     }
 
     /// The default.
-    pub(crate) const ALL: [Self; 18] = [
+    pub(crate) const ALL: [Self; 19] = [
         Self::repeat(Operation::Put, 1),
         Self::repeat(Operation::Put, 16),
         Self::repeat(Operation::Put, 128),
@@ -99,6 +101,7 @@ impl Case {
         Self::repeat(Operation::Revoke, 128),
         Self::new(Work::Watch, 100),
         Self::new(Work::Elect, 1000),
+        Self::new(Work::Create, 10_000),
         Self::new(Work::Contend, 10_000),
         Self::new(Work::TakeOver, 10_000),
         Self::new(Work::Leave, 10_000),

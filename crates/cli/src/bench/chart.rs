@@ -11,7 +11,7 @@ use plotters::prelude::{
 
 use super::growth::{Dimension, Point};
 
-const WIDTH: u32 = 1_280;
+const WIDTH: u32 = 1_600;
 const HEIGHT: u32 = 960;
 const DARK: RGBColor = RGBColor(31, 78, 121);
 const LIGHT: RGBColor = RGBColor(214, 126, 44);
@@ -47,6 +47,7 @@ pub(super) const fn title(dimension: Dimension) -> &'static str {
     match dimension {
         Dimension::Groups => "Groups",
         Dimension::Sessions => "Sessions",
+        Dimension::Nodes => "Nodes",
         Dimension::Watchers => "Watchers",
         Dimension::Voters => "Voters",
     }
@@ -120,6 +121,7 @@ mod tests {
     #[test]
     fn every_dimension_has_its_column_and_every_figure_its_row() {
         let outcome = Outcome {
+            keep_alive_p99_ms: None,
             case: Case::ALL[0],
             operations: 10,
             refused: 0,

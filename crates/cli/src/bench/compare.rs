@@ -15,7 +15,7 @@ use super::servers::{Program, Servers};
 use super::{LoadArgs, failover, measure};
 use crate::context::Context;
 use crate::exit::Failure;
-use crate::output::{self, Table};
+use crate::output::{self, Format, Table};
 
 /// Maximum time until all servers of a new cluster answer writes.
 const READY: Duration = Duration::from_secs(30);
@@ -66,6 +66,11 @@ impl CompareArgs {
             })
             .collect();
         output::show(context.format(), &compared, || table(&compared))?;
+        if context.format() == Format::Table {
+            compared
+                .iter()
+                .for_each(|it| it.quorate.print_keep_alives());
+        }
         Ok(0)
     }
 
@@ -157,6 +162,9 @@ fn table(compared: &[Compared]) -> Table {
         "RATIO",
         "CPU US",
         "RATIO",
+        "MEMORY MB",
+        "RATIO",
+        "FAILED",
     ]);
     for Compared { quorate, with } in compared {
         let ratio = |figure: fn(&Outcome) -> f64| match with {
@@ -175,6 +183,9 @@ fn table(compared: &[Compared]) -> Table {
             ratio(|outcome| outcome.p99_ms),
             format!("{:.0}", quorate.server_cpu_us),
             ratio(|outcome| outcome.server_cpu_us),
+            (quorate.memory_bytes >> 20).to_string(),
+            ratio(|outcome| outcome.memory_bytes as f64),
+            quorate.refused.to_string(),
         ]);
     }
     table

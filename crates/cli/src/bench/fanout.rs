@@ -3,7 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
 use tokio::task::JoinSet;
 
@@ -110,20 +112,26 @@ pub(super) async fn elect(
             ..Default::default()
         };
         put[0].call::<pb::PutResponse>(&lead).await?;
-        let asked = Instant::now();
-        let mut waiting = JoinSet::new();
-        for (up, mut down) in candidates.drain(..) {
-            waiting.spawn(async move {
-                while !deleted(&next(&mut down).await?) {}
-                Ok::<_, anyhow::Error>((asked.elapsed(), (up, down)))
-            });
+        // Or the revocation would queue behind these events.
+        for (_, down) in &mut candidates {
+            next(down).await?;
         }
-        let request = pb::LeaseRevokeRequest { id };
-        revoke[0].call::<pb::LeaseRevokeResponse>(&request).await?;
-        while let Some(told) = waiting.join_next().await {
-            let (took, candidate) = told??;
-            samples.note(took);
-            candidates.push(candidate);
+        let mut told: FuturesUnordered<_> = candidates
+            .iter_mut()
+            .map(async |(_, down)| {
+                while !deleted(&next(down).await?) {}
+                anyhow::Ok(Instant::now())
+            })
+            .collect();
+        // All candidates wait before the clock starts.
+        let early = tokio::task::unconstrained(told.next()).now_or_never();
+        ensure!(early.is_none(), "a watch of the leader's key ended early");
+        let (request, asked) = (pb::LeaseRevokeRequest { id }, Instant::now());
+        let revoked = revoke[0].call::<pb::LeaseRevokeResponse>(&request);
+        let (revoked, told) = tokio::join!(revoked, told.collect::<Vec<_>>());
+        revoked?;
+        for at in told {
+            samples.note(at? - asked);
         }
     }
     let after = Usage::of(endpoints).await?;

@@ -1,5 +1,6 @@
 //! Measures groups, which etcd does not have: how soon the nodes that lead hear of it.
 
+use std::cell::Cell;
 use std::ops::Range;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -13,6 +14,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 
+use super::bystander::Bystander;
 use super::case::{Case, Work};
 use super::light::as_user;
 use super::outcome::{Outcome, Samples};
@@ -43,14 +45,22 @@ fn names(numbers: Range<usize>) -> Vec<GroupName> {
         .collect()
 }
 
+/// `create@N`: a client creates N groups.
 /// `contend@N`: three nodes stand in N groups at the same time.
 /// `take-over@N`: the leader of N groups leaves, and two other nodes take over.
 /// `leave@N`: ten nodes lead a tenth of N groups each, and one of them leaves.
 pub(super) async fn measure(endpoints: &[String], case: Case) -> anyhow::Result<Outcome> {
     let client = connect(endpoints)?;
     let groups = names(0..case.count);
+    let (before, begin) = (Usage::of(endpoints).await?, Instant::now());
     create(&client, &groups).await?;
     let outcome = match case.work {
+        Work::Create => {
+            let (took, mut samples) = (begin.elapsed(), Samples::default());
+            groups.iter().for_each(|_| samples.note(took));
+            let after = Usage::of(endpoints).await;
+            after.map(|after| Outcome::new(case, samples, took, &before, &after))
+        }
         Work::Leave => leave(endpoints, case, &groups).await,
         Work::TakeOver => {
             let nodes = Nodes::start(endpoints).await?;
@@ -91,14 +101,33 @@ async fn leave(endpoints: &[String], case: Case, groups: &[GroupName]) -> anyhow
     }
     hear(&mut heard, groups.len()).await?;
     let leader = nodes.remove(0);
-    tokio::time::sleep(REST).await;
-    let (before, begin) = (Usage::of(endpoints).await?, Instant::now());
-    let (samples, ()) = tokio::try_join!(hear(&mut heard, parts[0].len()), leader.vanish())?;
-    let (took, after) = (begin.elapsed(), Usage::of(endpoints).await?);
+    let outcome = lose(endpoints, case, leader, hear(&mut heard, parts[0].len())).await?;
     for node in nodes {
         node.session.close().await?;
     }
-    Ok(Outcome::new(case, samples, took, &before, &after))
+    Ok(outcome)
+}
+
+/// Has a node leave, and measures until others have `heard` that they lead its groups.
+async fn lose(
+    endpoints: &[String],
+    case: Case,
+    leader: Node,
+    heard: impl Future<Output = anyhow::Result<Samples>>,
+) -> anyhow::Result<Outcome> {
+    let bystander = Bystander::connect(endpoints).await?;
+    tokio::time::sleep(REST).await;
+    let (before, begin) = (Usage::of(endpoints).await?, Instant::now());
+    let done = Cell::new(false);
+    let led = async {
+        let (samples, ()) = tokio::try_join!(heard, leader.vanish())?;
+        done.set(true);
+        let (took, after) = (begin.elapsed(), Usage::of(endpoints).await?);
+        Ok(Outcome::new(case, samples, took, &before, &after))
+    };
+    let (mut outcome, mut kept) = tokio::try_join!(led, bystander.keep_alive(&done))?;
+    outcome.keep_alive_p99_ms = Some(kept.percentile_ms(0.99));
+    Ok(outcome)
 }
 
 /// When a node heard that it leads groups, and how many.
@@ -180,15 +209,38 @@ impl Nodes {
         let [leader, b, c] = self.nodes;
         tokio::try_join!(hear(&mut self.heard, groups.len()), stand(&leader, groups))?;
         tokio::try_join!(stand(&b, groups), stand(&c, groups))?;
-        tokio::time::sleep(REST).await;
-        let (before, begin) = (Usage::of(endpoints).await?, Instant::now());
         let heard = hear(&mut self.heard, groups.len());
-        let (samples, ()) = tokio::try_join!(heard, leader.vanish())?;
-        let (took, after) = (begin.elapsed(), Usage::of(endpoints).await?);
+        let outcome = lose(endpoints, case, leader, heard).await?;
         b.session.close().await?;
         c.session.close().await?;
-        Ok(Outcome::new(case, samples, took, &before, &after))
+        Ok(outcome)
     }
+}
+
+fn options_of(node: &str) -> anyhow::Result<SessionOptions> {
+    let name = NodeName::new(&format!("{PREFIX}-{node}"))?;
+    Ok(SessionOptions {
+        ttl: TTL,
+        ..SessionOptions::for_node(NodeSpec::new(name))
+    })
+}
+
+/// Opens sessions of nodes that only keep them alive, spread over the servers.
+pub(super) async fn idle_nodes(
+    endpoints: &[String],
+    numbers: Range<usize>,
+) -> anyhow::Result<Vec<Session>> {
+    // Shared connections: many systems allow a process only 1,024 open files.
+    let clients = endpoints.chunks(1).map(connect);
+    let clients = clients.collect::<anyhow::Result<Vec<_>>>()?;
+    let mut sessions = Vec::new();
+    for (number, client) in numbers.zip(clients.iter().cycle()) {
+        let (session, _) = client
+            .open_session(options_of(&number.to_string())?)
+            .await?;
+        sessions.push(session);
+    }
+    Ok(sessions)
 }
 
 /// Opens a node's session, and tells when it begins to lead groups.
@@ -197,12 +249,7 @@ async fn open(
     name: &str,
     told: mpsc::UnboundedSender<Led>,
 ) -> anyhow::Result<Node> {
-    let client = connect(endpoints)?;
-    let name = NodeName::new(&format!("{PREFIX}-{name}"))?;
-    let options = SessionOptions {
-        ttl: TTL,
-        ..SessionOptions::for_node(NodeSpec::new(name))
-    };
+    let (client, options) = (connect(endpoints)?, options_of(name)?);
     let opened = NODES.spawn(async move { client.open_session(options).await });
     let (session, mut events) = opened.await??;
     let listening = NODES.spawn(async move {

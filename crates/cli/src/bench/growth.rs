@@ -11,7 +11,7 @@ use super::case::{Case, Operation, Work};
 use super::chart;
 use super::compare::{ready, temporary};
 use super::fanout;
-use super::groups::Nodes;
+use super::groups::{Nodes, idle_nodes};
 use super::load::{self, Settings, connect};
 use super::outcome::Outcome;
 use crate::args::duration;
@@ -20,7 +20,7 @@ use crate::demo::cluster::{Cluster, SERVERS};
 use crate::output::{self, Table};
 
 /// Show how latency, processor time, memory and the time of a restart grow with groups, sessions,
-/// watchers and voters.
+/// nodes, watchers and voters.
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct GrowthArgs {
     /// What to grow; by default all of them, one after the other.
@@ -32,6 +32,10 @@ pub(super) struct GrowthArgs {
     /// How long to write at each size.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration)]
     time: Duration,
+    /// How long to leave the servers alone at each size before the writes. After 30s, they have
+    /// freed what growing left in their memory.
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    rest: Option<Duration>,
     /// Divides all sizes but that of voters, for a quick look.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     divide: u32,
@@ -48,6 +52,8 @@ pub(super) enum Dimension {
     Groups,
     /// Sessions; each is a lease of etcd's API.
     Sessions,
+    /// Nodes that keep their sessions alive, and stand in no group.
+    Nodes,
     /// Watches of a key that does not change.
     Watchers,
     /// Servers that vote.
@@ -55,12 +61,19 @@ pub(super) enum Dimension {
 }
 
 impl Dimension {
-    pub(super) const ALL: [Self; 4] = [Self::Groups, Self::Sessions, Self::Watchers, Self::Voters];
+    pub(super) const ALL: [Self; 5] = [
+        Self::Groups,
+        Self::Sessions,
+        Self::Nodes,
+        Self::Watchers,
+        Self::Voters,
+    ];
 
     const fn sizes(self) -> [usize; 4] {
         match self {
             Self::Groups => [0, 10_000, 100_000, 1_000_000],
             Self::Sessions => [0, 10_000, 30_000, 100_000],
+            Self::Nodes => [0, 100, 300, 1_000],
             Self::Watchers => [0, 1_000, 3_000, 10_000],
             Self::Voters => [1, 3, 5, 7],
         }
@@ -111,7 +124,7 @@ impl GrowthArgs {
         let endpoints = cluster.endpoints.clone();
         let connections = connect(&endpoints).await?;
         let mut nodes = Nodes::start(&endpoints).await?;
-        let mut watchers = Vec::new();
+        let (mut idle, mut watchers) = (Vec::new(), Vec::new());
         let mut has = 0;
         for size in sizes.map(|size| size / self.divide as usize) {
             match dimension {
@@ -119,6 +132,7 @@ impl GrowthArgs {
                 Dimension::Sessions => {
                     load::grant(&connections, size - has).await?;
                 }
+                Dimension::Nodes => idle.extend(idle_nodes(&endpoints, has..size).await?),
                 Dimension::Watchers => {
                     let more = fanout::watchers(&connections, size - has, "quiet").await;
                     watchers.extend(more?);
@@ -139,6 +153,7 @@ impl GrowthArgs {
         points: &mut Vec<Point>,
     ) -> anyhow::Result<()> {
         eprintln!("{size} {}", chart::title(dimension).to_lowercase());
+        tokio::time::sleep(self.rest.unwrap_or_default()).await;
         let settings = Settings {
             time: self.time,
             size: 256,

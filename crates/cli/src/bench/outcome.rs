@@ -37,6 +37,12 @@ impl Samples {
         self.took.is_empty()
     }
 
+    /// The time within which this part of the operations was answered.
+    pub(super) fn percentile_ms(&mut self, part: f64) -> f64 {
+        let at = ((self.took.len() - 1) as f64 * part) as usize;
+        milliseconds(*self.took.select_nth_unstable(at).1)
+    }
+
     pub(super) fn why(&self) -> String {
         self.why
             .as_ref()
@@ -62,38 +68,44 @@ pub(crate) struct Outcome {
     pub(crate) load_cpu_us: f64,
     /// Memory of all servers afterwards.
     pub(crate) memory_bytes: u64,
+    /// If a node left: the p99 of another client's keep-alives until its groups were led again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) keep_alive_p99_ms: Option<f64>,
 }
 
 impl Outcome {
     pub(super) fn new(
         case: Case,
-        samples: Samples,
+        mut samples: Samples,
         time: Duration,
         before: &Usage,
         after: &Usage,
     ) -> Self {
-        let mut took = samples.took;
-        took.sort_unstable();
-        let count = took.len();
+        let count = samples.took.len();
         assert!(count > 0, "something was answered");
-        let at = |part: f64| milliseconds(took[((count - 1) as f64 * part) as usize]);
         let each = |time: Duration| time.as_secs_f64() * 1e6 / count as f64;
         Self {
             case,
             operations: count,
             refused: samples.refused,
             per_second: count as f64 / time.as_secs_f64(),
-            p50_ms: at(0.5),
-            p99_ms: at(0.99),
-            max_ms: at(1.0),
+            p50_ms: samples.percentile_ms(0.5),
+            p99_ms: samples.percentile_ms(0.99),
+            max_ms: samples.percentile_ms(1.0),
             server_cpu_us: each(after.servers.saturating_sub(before.servers)),
             load_cpu_us: each(after.load.saturating_sub(before.load)),
             memory_bytes: after.memory,
+            keep_alive_p99_ms: None,
         }
     }
-}
 
-impl Outcome {
+    /// Prints the figure that too few cases have for a column of its own.
+    pub(super) fn print_keep_alives(&self) {
+        if let Some(ms) = self.keep_alive_p99_ms {
+            eprintln!("{}: p99 of keep-alives meanwhile: {ms:.1} ms", self.case);
+        }
+    }
+
     /// The median of each figure.
     pub(super) fn median(runs: &[&Self]) -> Self {
         let middle = |figure: fn(&Self) -> f64| {
@@ -112,6 +124,9 @@ impl Outcome {
             server_cpu_us: middle(|run| run.server_cpu_us),
             load_cpu_us: middle(|run| run.load_cpu_us),
             memory_bytes: middle(|run| run.memory_bytes as f64) as u64,
+            keep_alive_p99_ms: runs[0]
+                .keep_alive_p99_ms
+                .map(|_| middle(|run| run.keep_alive_p99_ms.unwrap_or_default())),
         }
     }
 }

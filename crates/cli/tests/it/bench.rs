@@ -17,6 +17,7 @@ fn every_case_is_measured_without_a_failure() {
         "revoke@4",
         "watch@4",
         "elect@4",
+        "create@4",
         "contend@4",
         "take-over@4",
         "leave@20",
@@ -36,6 +37,12 @@ fn every_case_is_measured_without_a_failure() {
     assert_eq!(names, cases);
     for outcome in found {
         assert!(outcome["operations"].as_u64() > Some(0), "{outcome}");
+        let loses_a_node = outcome["case"] == "take-over@4" || outcome["case"] == "leave@20";
+        assert_eq!(
+            outcome["keep_alive_p99_ms"].as_f64() > Some(0.0),
+            loses_a_node,
+            "{outcome}"
+        );
         assert_eq!(outcome["refused"], 0, "{outcome}");
         assert!(
             outcome["memory_bytes"].as_u64() > Some(1 << 20),
