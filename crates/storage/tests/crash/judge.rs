@@ -32,6 +32,8 @@ pub(crate) struct Counts {
     pub(crate) cuts: u64,
     /// Writers that died of a failed sync.
     pub(crate) failed_syncs: u64,
+    /// Restarts after them that the kernel did not let read a file.
+    pub(crate) refused_starts: u64,
     pub(crate) acked: u64,
     /// Steps that were not acknowledged, and were found or lost. Both are allowed.
     pub(crate) in_flight_kept: u64,

@@ -359,7 +359,12 @@ fn what_a_failed_sync_lost_is_not_believed_by_a_restart() {
                         });
                 }
             }
-            println!("failed syncs: {counts}");
+            let refused = counts.refused_starts;
+            println!("failed syncs: {counts}; {refused} starts met an unreadable file");
+            assert!(
+                refused < counts.failed_syncs,
+                "some restarts read what a failed sync left"
+            );
             assert!(
                 counts.failed_syncs * 2 > counts.rounds,
                 "most writers died of a failed sync"
@@ -400,10 +405,31 @@ fn failed_sync_round(
     }
     counts.rounds += 1;
     counts.cuts += 1;
-    known.check(path, seed, STEPS_MAX, &said, counts)?;
+    let restarted = known.check(path, seed, STEPS_MAX, &said, counts);
+    let is_refused = said.error.is_some()
+        && restarted
+            .as_ref()
+            .is_err_and(|why| why.starts_with("it does not open: read "))
+        && has_unreadable_file(path);
     rig.store.cut_power();
     come_back(rig, &mut random)?;
+    if is_refused {
+        // Nothing was believed. After a new mount, all that was acknowledged must be there.
+        counts.refused_starts += 1;
+        return known.check(path, seed, STEPS_MAX, &said, &mut Counts::default());
+    }
+    restarted?;
     known.check_unchanged(path)
+}
+
+/// Whether the kernel refuses to read a file below this path. Some kernels do that for a new block
+/// whose first write failed, until the next mount (ext4, Linux 7.3).
+fn has_unreadable_file(path: &Path) -> bool {
+    let eio = Some(rustix::io::Errno::IO.raw_os_error());
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.flatten().any(|it| has_unreadable_file(&it.path())),
+        Err(_) => std::fs::read(path).is_err_and(|error| error.raw_os_error() == eio),
+    }
 }
 
 /// Mounts what is left of the disk. Sometimes the power fails again while the journal is replayed.
