@@ -16,6 +16,7 @@ use quorate_wire::{ApiClient, ClientTls, ConnectOptions};
 use tokio::time::Instant;
 
 use crate::backoff::{Backoff, request_id};
+use crate::deadline::Deadline;
 use crate::error::{Error, ErrorKind};
 use crate::login::Login;
 
@@ -308,7 +309,7 @@ impl Client {
     where
         Fut: Future<Output = Result<T, ApiError>>,
     {
-        let deadline = Instant::now() + self.inner.options.timeout;
+        let mut deadline = Deadline::new(Instant::now(), self.inner.options.timeout);
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
         let mut maybe_applied = false;
         let mut at = self.preferred();
@@ -317,13 +318,10 @@ impl Client {
         // Servers with a request outstanding; they are not asked again.
         let mut is_asked = vec![false; self.server_count()];
         let mut wait = Duration::ZERO;
-        // How long servers waited (for a leader, say) before refusing.
-        let mut refused_after = Duration::ZERO;
         loop {
-            // Started too late, it would end with an unknown outcome instead of a refusal.
-            let is_late = |wait| Instant::now() + wait + refused_after >= deadline;
+            let has_time = deadline.allows_retry(Instant::now() + wait);
             let may_ask =
-                under_way.is_empty() || (under_way.len() < self.server_count() && !is_late(wait));
+                under_way.is_empty() || (under_way.len() < self.server_count() && has_time);
             tokio::select! {
                 Some((from, began, answer)) = under_way.next() => {
                     is_asked[from % self.server_count()] = false;
@@ -337,7 +335,7 @@ impl Client {
                     if error.kind.may_be_applied() {
                         maybe_applied = true;
                     } else {
-                        refused_after = refused_after.max(Instant::now() - began);
+                        deadline.note_refusal(Instant::now() - began);
                     }
                     if !error.kind.is_transient() {
                         return Err((error, maybe_applied));
@@ -352,14 +350,12 @@ impl Client {
                     } else {
                         Duration::ZERO
                     };
-                    if under_way.is_empty() && Instant::now() + wait + refused_after >= deadline {
+                    if under_way.is_empty() && !deadline.allows_retry(Instant::now() + wait) {
                         return Err((error, maybe_applied));
                     }
                 }
                 () = tokio::time::sleep(wait), if may_ask => {
-                    let timeout = deadline
-                        .saturating_duration_since(Instant::now())
-                        .min(ATTEMPT_MAX);
+                    let timeout = deadline.left(Instant::now()).min(ATTEMPT_MAX);
                     while is_asked[at % self.server_count()] {
                         at += 1;
                     }

@@ -40,6 +40,7 @@
 mod backoff;
 mod client;
 mod clock;
+mod deadline;
 mod error;
 #[cfg(test)]
 mod fake;

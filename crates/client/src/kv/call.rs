@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status};
 use super::Kv;
 use super::error::{Attempt, KvFault};
 use crate::backoff::Backoff;
+use crate::deadline::Deadline;
 use crate::error::Error;
 
 /// Time for a read at one server; half of the call's timeout, if that is longer.
@@ -83,20 +84,18 @@ impl Kv {
     where
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        let deadline = Instant::now() + self.client.options().timeout;
+        let mut deadline = Deadline::new(Instant::now(), self.client.options().timeout);
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
         let mut at = self.client.preferred();
         let mut tried = 0;
         let mut token_renewed = false;
-        // How long servers waited (for a leader, say) before refusing.
-        let mut refused_after = Duration::ZERO;
         loop {
             let (address, api) = self.client.server(at);
             // Probe first: a write that was sent to a dead server must not be sent to another.
-            let left = deadline.saturating_duration_since(Instant::now());
+            let left = deadline.left(Instant::now());
             let is_there = is_read || self.client.answers(at, left).await;
             let began = Instant::now();
-            let left = deadline.saturating_duration_since(began);
+            let left = deadline.left(began);
             let timeout = left.min(patience);
             let attempt = async {
                 if !is_there || left.is_zero() {
@@ -134,7 +133,7 @@ impl Kv {
             if failed.may_be_applied() {
                 self.client.doubt(at);
             } else {
-                refused_after = refused_after.max(began.elapsed());
+                deadline.note_refusal(began.elapsed());
             }
             let may_go_on = failed.is_refused_for_now() || (is_read && failed.may_be_applied());
             if !may_go_on {
@@ -148,8 +147,7 @@ impl Kv {
             if wait.is_zero() && tried % self.client.server_count() == 0 {
                 wait = backoff.next();
             }
-            // Started too late, it would end with an unknown outcome instead of a refusal.
-            if Instant::now() + wait + refused_after >= deadline {
+            if !deadline.allows_retry(Instant::now() + wait) {
                 return Err(failed);
             }
             tokio::time::sleep(wait).await;
