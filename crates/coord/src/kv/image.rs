@@ -1,31 +1,25 @@
 //! The stored form of the key space in snapshots: the versions that were current before the log
 //! begins, and the log. Loading checks and replays it, and never panics.
 
+use std::fmt;
+
+use serde::de::{DeserializeSeed, Error as _, SeqAccess, Visitor};
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::index::Index;
 use super::value::Rests;
-use super::{Blob, KeyValue, KvChange, KvStore};
+use super::{KeyValue, KvChange, KvStore};
 
 /// No real counter reaches this. A larger one in an image would overflow.
 const NUMBER_MAX: u64 = 1 << 62;
 
-/// The stored fields.
-#[derive(Deserialize)]
-#[serde(rename = "KvStore")]
-struct Image {
-    revision: u64,
-    compaction: Option<u64>,
-    swept: u64,
-    /// By key.
-    base: Vec<KeyValue>,
-    log: Vec<KvChange>,
-}
+/// The stored fields. `base` is sorted by key.
+const FIELDS: &[&str] = &["revision", "compaction", "swept", "base", "log"];
 
 impl Serialize for KvStore {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let mut to = to.serialize_struct("KvStore", 5)?;
+        let mut to = to.serialize_struct("KvStore", FIELDS.len())?;
         to.serialize_field("revision", &self.revision)?;
         to.serialize_field("compaction", &self.compaction)?;
         to.serialize_field("swept", &self.swept)?;
@@ -45,8 +39,65 @@ impl Serialize for Log<'_> {
 
 impl<'de> Deserialize<'de> for KvStore {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let image = Image::deserialize(from)?;
-        KvStore::from_image(image).map_err(serde::de::Error::custom)
+        from.deserialize_struct("KvStore", FIELDS, Fields)
+    }
+}
+
+/// Replays changes while it reads them. A list of them would take more memory than the key space,
+/// where groups share most of their values.
+struct Fields;
+
+impl<'de> Visitor<'de> for Fields {
+    type Value = KvStore;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a key space")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<KvStore, A::Error> {
+        let missing = |at: usize| A::Error::missing_field(FIELDS[at]);
+        let revision = from.next_element()?.ok_or_else(|| missing(0))?;
+        let compaction: Option<u64> = from.next_element()?.ok_or_else(|| missing(1))?;
+        let swept = from.next_element()?.ok_or_else(|| missing(2))?;
+        let mut replay = Replay::default();
+        let base = Each(&mut |kv| replay.add_base(kv));
+        from.next_element_seed(base)?.ok_or_else(|| missing(3))?;
+        let log = Each(&mut |change| replay.add_change(change));
+        from.next_element_seed(log)?.ok_or_else(|| missing(4))?;
+        let store = KvStore {
+            revision,
+            compaction,
+            swept,
+            index: replay.index,
+        };
+        store.check_primary().map_err(A::Error::custom)?;
+        Ok(store)
+    }
+}
+
+/// Reads a list, and passes each item to a function.
+struct Each<'a, T>(&'a mut dyn FnMut(T) -> Result<(), String>);
+
+impl<'de, T: Deserialize<'de>> DeserializeSeed<'de> for Each<'_, T> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<(), D::Error> {
+        from.deserialize_seq(self)
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for Each<'_, T> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<(), A::Error> {
+        while let Some(item) = from.next_element()? {
+            self.0(item).map_err(A::Error::custom)?;
+        }
+        Ok(())
     }
 }
 
@@ -96,9 +147,7 @@ impl KvStore {
         if let Err(broken) = self.check_primary() {
             panic!("the key space is broken at {}: {broken}", self.revision);
         }
-        let base = self.base().into_iter().cloned().collect();
-        let log = self.log().iter().map(|filed| filed.change.clone());
-        match replay(base, log) {
+        match self.replayed() {
             Ok(index) => assert!(
                 index == self.index,
                 "an index differs: {index:?} rebuilt, {:?} kept",
@@ -108,15 +157,16 @@ impl KvStore {
         }
     }
 
-    fn from_image(image: Image) -> Result<Self, String> {
-        let store = Self {
-            revision: image.revision,
-            compaction: image.compaction,
-            swept: image.swept,
-            index: replay(image.base, image.log)?,
-        };
-        store.check_primary()?;
-        Ok(store)
+    /// The index that loading would build.
+    fn replayed(&self) -> Result<Index, String> {
+        let mut replay = Replay::default();
+        for kv in self.base() {
+            replay.add_base(kv.clone())?;
+        }
+        for filed in self.log() {
+            replay.add_change(filed.change.clone())?;
+        }
+        Ok(replay.index)
     }
 
     /// The versions whose own change is no longer in the log, by key. They were current when the
@@ -134,17 +184,22 @@ impl KvStore {
     }
 }
 
-/// Rebuilds the index by replaying the changes.
-fn replay(
-    base: Vec<KeyValue>,
-    changes: impl IntoIterator<Item = KvChange>,
-) -> Result<Index, String> {
-    let mut index = Index::default();
-    let mut last_key: Option<Blob> = None;
-    let mut base_last = 0;
-    let mut rests = Rests::default();
-    for mut kv in base {
-        ensure(last_key.as_ref().is_none_or(|last| *last < kv.key), || {
+/// Rebuilds the index: first from the versions before the log, then from the changes. After an
+/// error the index is of no use.
+#[derive(Default)]
+struct Replay {
+    index: Index,
+    rests: Rests,
+    /// The revision of the log's first change.
+    first: Option<u64>,
+    /// The highest revision so far.
+    last: u64,
+}
+
+impl Replay {
+    fn add_base(&mut self, mut kv: KeyValue) -> Result<(), String> {
+        let last = self.index.live.get_max();
+        ensure(last.is_none_or(|(last, _)| *last < kv.key), || {
             format!("key {:?} is out of order", kv.key)
         })?;
         ensure(
@@ -153,49 +208,47 @@ fn replay(
                 && (1..NUMBER_MAX).contains(&kv.version),
             || format!("impossible numbers: {kv:?}"),
         )?;
-        base_last = base_last.max(kv.mod_revision);
-        last_key = Some(kv.key.clone());
-        rests.share(&mut kv);
-        index.apply_base(kv);
+        self.last = self.last.max(kv.mod_revision);
+        self.rests.share(&mut kv);
+        self.index.apply_base(kv);
+        Ok(())
     }
-    let mut last = base_last;
-    let mut first = None;
-    for change in changes {
-        let revision = change.mod_revision();
+
+    fn add_change(&mut self, change: KvChange) -> Result<(), String> {
+        let (key, revision) = (change.key().clone(), change.mod_revision());
+        let last = std::mem::replace(&mut self.last, revision);
         ensure(last <= revision, || {
             format!("a change of revision {revision} follows one of {last}")
         })?;
-        last = revision;
         // For the first revision, the change before it may have been swept.
-        let is_first = *first.get_or_insert(revision) == revision;
-        let before = index
-            .live
-            .get(change.key().as_bytes())
-            .map(|live| live.version());
-        let follows = match (&change, before) {
-            (KvChange::Delete { .. }, before) => before.is_some(),
-            (KvChange::Put(kv), None) => kv.create_revision == revision && kv.version == 1,
-            (KvChange::Put(kv), Some(before)) => {
-                kv.create_revision == before.create_revision
-                    && before.version.checked_add(1) == Some(kv.version)
-            }
-        };
-        ensure(follows || is_first, || {
-            format!("{change:?} does not follow {before:?}")
-        })?;
-        match change {
-            KvChange::Put(mut kv) => {
-                rests.share(&mut kv);
-                index.put(&kv.key.clone(), |before| KeyValue {
-                    // All versions of a key share its bytes.
-                    key: before.map_or(kv.key, |before| before.key.clone()),
-                    ..kv
-                });
-            }
-            KvChange::Delete { key, mod_revision } => index.delete(key, mod_revision),
+        let mut is_sound = *self.first.get_or_insert(revision) == revision;
+        if let KvChange::Put(mut kv) = change {
+            self.rests.share(&mut kv);
+            self.index.put(&key, |before| {
+                is_sound |= follows(&kv, before);
+                // All versions of a key share its bytes.
+                let key = before.map_or(kv.key, |before| before.key.clone());
+                KeyValue { key, ..kv }
+            });
+        } else {
+            is_sound |= self.index.live.contains_key(&key);
+            self.index.delete(key.clone(), revision);
+        }
+        ensure(is_sound, || {
+            format!("the change of {key:?} at revision {revision} does not follow the one before")
+        })
+    }
+}
+
+/// Whether a put could have made this version of the one before.
+fn follows(kv: &KeyValue, before: Option<&KeyValue>) -> bool {
+    match before {
+        None => kv.create_revision == kv.mod_revision && kv.version == 1,
+        Some(before) => {
+            kv.create_revision == before.create_revision
+                && before.version.checked_add(1) == Some(kv.version)
         }
     }
-    Ok(index)
 }
 
 #[cfg(test)]
@@ -205,6 +258,19 @@ mod tests {
 
     fn stored(store: &KvStore) -> Vec<u8> {
         postcard::to_allocvec(store).unwrap()
+    }
+
+    #[derive(Serialize)]
+    struct Image {
+        revision: u64,
+        compaction: Option<u64>,
+        swept: u64,
+        base: Vec<KeyValue>,
+        log: Vec<KvChange>,
+    }
+
+    fn loads(image: &Image) -> bool {
+        postcard::from_bytes::<KvStore>(&postcard::to_allocvec(image).unwrap()).is_ok()
     }
 
     fn sample() -> KvStore {
@@ -273,9 +339,9 @@ mod tests {
             base: vec![base("a", 3), base("b", 4)],
             log: vec![gone("a", 6), gone("b", 7)],
         };
-        assert!(KvStore::from_image(image()).is_ok());
+        assert!(loads(&image()));
         type Break = fn(&mut Image);
-        let broken: [(&str, Break); 8] = [
+        let broken: [(&str, Break); 9] = [
             ("swept, compacted and now", |i| i.swept = 6),
             ("compacted in the future", |i| i.compaction = Some(10)),
             ("changes in the future", |i| i.revision = 6),
@@ -283,6 +349,12 @@ mod tests {
             ("keys out of order", |i| i.base.swap(0, 1)),
             ("changes out of order", |i| i.log.swap(0, 1)),
             ("a base after the log", |i| i.base[0].mod_revision = 7),
+            ("a version that does not rise", |i| {
+                i.log[1] = KvChange::Put(KeyValue {
+                    mod_revision: 7,
+                    ..i.base[1].clone()
+                });
+            }),
             ("a key deleted twice", |i| {
                 i.log.push(KvChange::Delete {
                     key: "b".into(),
@@ -293,7 +365,7 @@ mod tests {
         for (what, break_it) in broken {
             let mut image = image();
             break_it(&mut image);
-            assert!(KvStore::from_image(image).is_err(), "{what}");
+            assert!(!loads(&image), "{what}");
         }
     }
 }
