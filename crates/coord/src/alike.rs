@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use quorate_types::{Cause, SessionId};
 
+use crate::footprint::count_alike;
 use crate::group::{Criterion, GroupBody};
 
 /// So many changes of an apply are made without looking for equal ones. Most applies change one
@@ -37,7 +38,24 @@ pub(crate) enum Manner {
 struct Made {
     before: Arc<GroupBody>,
     manner: Manner,
-    after: Arc<GroupBody>,
+    after: After,
+}
+
+/// A body after a change.
+#[derive(Clone, Debug)]
+pub(crate) struct After {
+    pub(crate) body: Arc<GroupBody>,
+    /// Whether indexes and counters must follow.
+    pub(crate) needs_recount: bool,
+}
+
+impl After {
+    fn new(before: &GroupBody, body: Arc<GroupBody>) -> Self {
+        Self {
+            needs_recount: !count_alike(before, &body),
+            body,
+        }
+    }
 }
 
 /// What one apply has made of groups' bodies. It says nothing about the state.
@@ -81,14 +99,14 @@ impl Alike {
         before: &Arc<GroupBody>,
         manner: Manner,
         change: impl FnOnce(&mut GroupBody),
-    ) -> Arc<GroupBody> {
+    ) -> After {
         let make = || {
             let mut body = GroupBody::clone(before);
             change(&mut body);
             body
         };
         if manner == Manner::Own || self.changes < FEW {
-            return self.share(make());
+            return After::new(before, self.share(make()));
         }
         if self.made.is_empty() {
             self.made.resize(CHANGES, None);
@@ -102,14 +120,14 @@ impl Alike {
             && made.manner == manner
             && Arc::ptr_eq(&made.before, before)
         {
-            debug_assert_eq!(*made.after, make(), "{manner:?} depends on the group");
-            return Arc::clone(&made.after);
+            debug_assert_eq!(*made.after.body, make(), "{manner:?} depends on the group");
+            return made.after.clone();
         }
-        let after = self.share(make());
+        let after = After::new(before, self.share(make()));
         self.made[place] = Some(Made {
             before: Arc::clone(before),
             manner,
-            after: Arc::clone(&after),
+            after: after.clone(),
         });
         after
     }

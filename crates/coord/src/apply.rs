@@ -119,10 +119,10 @@ impl State {
         heirs.dedup();
         heirs.retain(|id| {
             let group = self.group_by(*id);
-            cx.dirty.contains(id) && group.is_some_and(|group| group.heir.is_some())
+            cx.dirty.contains(*id) && group.is_some_and(|group| group.heir.is_some())
         });
         for id in heirs {
-            cx.dirty.remove(&id);
+            cx.dirty.remove(id);
             self.settle(cx, id);
         }
         while let Some(id) = cx.dirty.pop_first() {

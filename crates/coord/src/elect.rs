@@ -268,13 +268,15 @@ impl State {
 
     /// The bids of all eligible contenders except one.
     pub(crate) fn bids(&self, group: &Group, prepares: bool, save: Option<SessionId>) -> Vec<Bid> {
-        let others = group
-            .contenders
-            .iter()
-            .filter(|(session, _)| Some(**session) != save);
-        others
-            .filter_map(|(session, contender)| self.bid(group, *session, contender, prepares).ok())
-            .collect()
+        let mut bids = Vec::with_capacity(group.contenders.len());
+        for (session, contender) in group.contenders.iter() {
+            if Some(*session) != save
+                && let Ok(bid) = self.bid(group, *session, contender, prepares)
+            {
+                bids.push(bid);
+            }
+        }
+        bids
     }
 
     /// The best contender, and the criterion that decided.

@@ -72,6 +72,11 @@ impl<'a> Footprint<'a> {
     }
 }
 
+/// Whether two bodies contribute the same.
+pub(crate) fn count_alike(one: &GroupBody, other: &GroupBody) -> bool {
+    Footprint::of(one) == Footprint::of(other)
+}
+
 #[derive(Clone, Copy, PartialEq)]
 enum Sign {
     Plus,
@@ -120,10 +125,10 @@ impl State {
     ) -> Changed {
         let group = self.groups.get_mut(id).expect("an edited group exists");
         let new = self.alike.change(&group.body, manner, change);
-        let old = std::mem::replace(&mut Arc::make_mut(group).body, Arc::clone(&new));
+        let old = std::mem::replace(&mut Arc::make_mut(group).body, new.body);
         let group = Arc::clone(group);
-        let (before, after) = (Footprint::of(&old), Footprint::of(&new));
-        if before != after {
+        if new.needs_recount {
+            let (before, after) = (Footprint::of(&old), Footprint::of(&group));
             let full = self.full_nodes(&before);
             self.count(id, &before, Sign::Minus);
             self.count(id, &after, Sign::Plus);
@@ -140,8 +145,7 @@ impl State {
         Changed { group, old }
     }
 
-    pub(crate) fn file_group(&mut self, id: GroupId, key: GroupKey, body: GroupBody) {
-        let body = self.alike.share(body);
+    pub(crate) fn file_group(&mut self, id: GroupId, key: GroupKey, body: Arc<GroupBody>) {
         self.derived.names.insert(key.name.clone(), id);
         self.count(id, &Footprint::of(&body), Sign::Plus);
         self.groups.insert(id, Arc::new(Group { id, key, body }));

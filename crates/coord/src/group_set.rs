@@ -12,12 +12,21 @@ const BITS: u32 = u64::BITS.trailing_zeros();
 /// A set of groups. Clones share structure.
 ///
 /// # Invariants
-/// - No entry is 0.
+/// - No entry of `closed` is 0, and none has the number of `open`.
 /// - `len` is the number of bits set.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default)]
 pub(crate) struct GroupSet {
-    bits: OrdMap<u64, u64>,
+    closed: OrdMap<u64, u64>,
+    /// The entry that changed last. Large applies go through groups in their order, so most changes
+    /// need no search of the map.
+    open: Entry,
     len: usize,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+struct Entry {
+    number: u64,
+    bits: u64,
 }
 
 /// The entry of a group, and its bit there.
@@ -26,11 +35,11 @@ fn place(id: GroupId) -> (u64, u64) {
 }
 
 /// The groups whose bits are set in an entry, in order.
-fn groups(entry: u64, mut bits: u64) -> impl Iterator<Item = GroupId> {
+fn groups(Entry { number, mut bits }: Entry) -> impl Iterator<Item = GroupId> {
     std::iter::from_fn(move || {
         let lowest = (bits != 0).then(|| u64::from(bits.trailing_zeros()))?;
         bits &= bits - 1;
-        Some(GroupId(entry << BITS | lowest))
+        Some(GroupId(number << BITS | lowest))
     })
 }
 
@@ -44,47 +53,91 @@ impl GroupSet {
     }
 
     pub(crate) fn contains(&self, id: GroupId) -> bool {
-        let (entry, bit) = place(id);
-        self.bits.get(&entry).is_some_and(|bits| bits & bit != 0)
+        let (number, bit) = place(id);
+        if number == self.open.number {
+            return self.open.bits & bit != 0;
+        }
+        self.closed.get(&number).is_some_and(|bits| bits & bit != 0)
+    }
+
+    /// Makes an entry the open one, and returns its bits.
+    fn open(&mut self, number: u64) -> &mut u64 {
+        if number != self.open.number {
+            if self.open.bits != 0 {
+                self.closed.insert(self.open.number, self.open.bits);
+            }
+            let bits = self.closed.remove(&number).unwrap_or(0);
+            self.open = Entry { number, bits };
+        }
+        &mut self.open.bits
     }
 
     /// Adds a group, if it is not there.
     pub(crate) fn insert(&mut self, id: GroupId) {
-        let (entry, bit) = place(id);
-        let Some(bits) = self.bits.get_mut(&entry) else {
-            self.bits.insert(entry, bit);
+        if !self.contains(id) {
+            let (number, bit) = place(id);
+            *self.open(number) |= bit;
             self.len += 1;
-            return;
-        };
-        self.len += usize::from(*bits & bit == 0);
-        *bits |= bit;
+        }
     }
 
     /// Removes a group, if it is there.
     pub(crate) fn remove(&mut self, id: GroupId) {
-        let (entry, bit) = place(id);
-        let Some(bits) = self.bits.get_mut(&entry) else {
-            return;
-        };
-        self.len -= usize::from(*bits & bit != 0);
-        *bits &= !bit;
-        if *bits == 0 {
-            self.bits.remove(&entry);
+        if self.contains(id) {
+            let (number, bit) = place(id);
+            *self.open(number) &= !bit;
+            self.len -= 1;
         }
+    }
+
+    /// Removes and returns the oldest group.
+    pub(crate) fn pop_first(&mut self) -> Option<GroupId> {
+        if let Some(&(number, _)) = self.closed.get_min()
+            && (number < self.open.number || self.open.bits == 0)
+        {
+            self.open(number);
+        }
+        let first = groups(self.open).next()?;
+        self.remove(first);
+        Some(first)
+    }
+
+    /// The entries with groups, from this number on.
+    fn entries(&self, from: u64) -> impl Iterator<Item = Entry> {
+        let mut open = Some(self.open).filter(|open| open.bits != 0 && open.number >= from);
+        let mut closed = self.closed.range(from..).peekable();
+        std::iter::from_fn(move || {
+            let next = closed.next_if(|(number, _)| open.is_none_or(|open| **number < open.number));
+            next.map(|(&number, &bits)| Entry { number, bits })
+                .or_else(|| open.take())
+        })
     }
 
     /// All groups, in order of creation.
     pub(crate) fn iter(&self) -> impl Iterator<Item = GroupId> {
-        self.bits.iter().flat_map(|(at, bits)| groups(*at, *bits))
+        self.entries(0).flat_map(groups)
     }
 
     /// The groups that were created after this one.
     pub(crate) fn after(&self, id: GroupId) -> impl Iterator<Item = GroupId> {
-        let from = self.bits.range(place(id).0..);
-        from.flat_map(|(at, bits)| groups(*at, *bits))
-            .skip_while(move |found| *found <= id)
+        let from = self.entries(place(id).0).flat_map(groups);
+        from.skip_while(move |found| *found <= id)
     }
 }
+
+impl Extend<GroupId> for GroupSet {
+    fn extend<I: IntoIterator<Item = GroupId>>(&mut self, ids: I) {
+        ids.into_iter().for_each(|id| self.insert(id));
+    }
+}
+
+impl PartialEq for GroupSet {
+    fn eq(&self, other: &Self) -> bool {
+        self.len == other.len && self.entries(0).eq(other.entries(0))
+    }
+}
+
+impl Eq for GroupSet {}
 
 impl fmt::Debug for GroupSet {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -101,9 +154,7 @@ mod tests {
     impl FromIterator<GroupId> for GroupSet {
         fn from_iter<I: IntoIterator<Item = GroupId>>(ids: I) -> Self {
             let mut set = Self::default();
-            for id in ids {
-                set.insert(id);
-            }
+            set.extend(ids);
             set
         }
     }
@@ -120,6 +171,8 @@ mod tests {
             if random >> 63 == 0 {
                 set.insert(id);
                 twin.insert(id);
+            } else if step % 7 == 0 {
+                assert_eq!(set.pop_first(), twin.pop_first());
             } else {
                 set.remove(id);
                 twin.remove(&id);
@@ -132,5 +185,7 @@ mod tests {
                 assert_eq!(set, twin.iter().copied().collect());
             }
         }
+        assert!(std::iter::from_fn(|| set.pop_first()).eq(twin));
+        assert_eq!(set, GroupSet::default());
     }
 }

@@ -69,47 +69,51 @@ impl State {
         cx: &mut Context<'_>,
         groups: &[(GroupName, GroupSpec)],
     ) -> Outcome {
-        validate::batch("the number of groups", groups.len())?;
+        self.check_new_groups(groups)?;
         let created = self.revision_next();
-        let may_repeat = !groups.is_sorted_by(|(a, _), (b, _)| a < b);
+        cx.events.reserve(groups.len());
+        // Groups that are created together mostly have the same spec, and then share their body.
+        for alike in groups.chunk_by(|(_, a), (_, b)| a == b) {
+            let spec = Arc::new(alike[0].1.clone());
+            let body = self.alike.share(GroupBody::new(spec, created));
+            for (name, _) in alike {
+                self.group_last = GroupId(self.group_last.0 + 1);
+                let key = GroupKey {
+                    name: name.clone(),
+                    created,
+                };
+                self.file_group(self.group_last, key.clone(), Arc::clone(&body));
+                cx.moved.push(self.group_last);
+                cx.emit(Event::GroupCreated { group: key });
+            }
+        }
+        Self::done()
+    }
+
+    fn check_new_groups(&self, groups: &[(GroupName, GroupSpec)]) -> Result<(), Rejection> {
+        validate::batch("the number of groups", groups.len())?;
+        // Sorted names with no group between the first and the last need no search each.
+        if let [(first, _), .., (last, _)] = groups
+            && groups.is_sorted_by(|(a, _), (b, _)| a < b)
+            && (self.derived.names.get_next(first)).is_none_or(|(next, _)| next > last)
+        {
+            return groups
+                .iter()
+                .try_for_each(|(_, spec)| validate::group(spec));
+        }
         let mut names = BTreeSet::new();
         for (name, spec) in groups {
             validate::group(spec)?;
-            match self.find_group(name) {
-                Ok(id) => {
-                    let created = self.by_id(id).key.created;
-                    return Err(Rejection::GroupExists {
-                        group: name.clone(),
-                        created,
-                    });
-                }
-                Err(Rejection::UnknownGroup { .. }) => {}
+            let created = match self.find_group(name) {
+                Ok(id) => self.by_id(id).key.created,
+                Err(Rejection::UnknownGroup { .. }) if names.insert(name) => continue,
+                Err(Rejection::UnknownGroup { .. }) => self.revision_next(),
                 Err(deleting) => return Err(deleting),
-            }
-            if may_repeat && !names.insert(name) {
-                return Err(Rejection::GroupExists {
-                    group: name.clone(),
-                    created,
-                });
-            }
-        }
-        // Groups that are created together mostly have the same spec: share it.
-        let mut shared: Arc<GroupSpec> = Arc::default();
-        for (name, spec) in groups {
-            if *shared != *spec {
-                shared = Arc::new(spec.clone());
-            }
-            self.group_last = GroupId(self.group_last.0 + 1);
-            let key = GroupKey {
-                name: name.clone(),
-                created,
             };
-            let body = GroupBody::new(Arc::clone(&shared), created);
-            self.file_group(self.group_last, key.clone(), body);
-            cx.moved.push(self.group_last);
-            cx.emit(Event::GroupCreated { group: key });
+            let group = name.clone();
+            return Err(Rejection::GroupExists { group, created });
         }
-        Self::done()
+        Ok(())
     }
 
     fn expect_revision(&self, id: GroupId, expected: Option<Revision>) -> Result<(), Rejection> {

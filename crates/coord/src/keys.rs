@@ -152,6 +152,9 @@ impl State {
             id,
             created: self.revision_next(),
         };
+        // Most sessions are of the same caller as the one before: keep one copy of its name.
+        let before = self.sessions.get_prev(&id).map(|(_, it)| &it.principal);
+        let principal = before.filter(|it| *it == principal).unwrap_or(principal);
         let session = Session {
             key,
             ttl_ms,

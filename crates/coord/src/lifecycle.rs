@@ -6,7 +6,6 @@
 //! the command has ended everything that it ends, so that no group is granted twice at one
 //! revision.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_types::{
@@ -23,6 +22,7 @@ use crate::footprint::Changed;
 use crate::group::{
     COOLDOWNS_MAX, Cooldown, Criterion, GroupBody, HISTORY_MAX, PastTenure, PendingKind, Tenure,
 };
+use crate::group_set::GroupSet;
 use crate::rare::RareMap;
 use crate::record::Notes;
 use crate::state::{GroupId, State};
@@ -34,7 +34,7 @@ pub(crate) struct Context<'a> {
     /// Whether client-visible state changed since the last revision.
     pub(crate) changed: bool,
     /// Groups to settle.
-    pub(crate) dirty: BTreeSet<GroupId>,
+    pub(crate) dirty: GroupSet,
     /// Groups that got an heir, to be settled first.
     pub(crate) heirs: Vec<GroupId>,
     /// Groups whose keys are to be written.
@@ -54,7 +54,7 @@ impl<'a> Context<'a> {
         Self {
             events,
             changed: false,
-            dirty: BTreeSet::new(),
+            dirty: GroupSet::default(),
             heirs: Vec::new(),
             moved: Vec::new(),
             gone: Vec::new(),
@@ -461,7 +461,7 @@ impl State {
             self.drop_contender(id, session);
         }
         self.unfile_group(id);
-        cx.dirty.remove(&id);
+        cx.dirty.remove(id);
         cx.gone.push(key.name.clone());
         cx.emit(Event::GroupDeleted { group: key });
     }

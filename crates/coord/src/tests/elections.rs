@@ -81,6 +81,18 @@ fn a_list_that_names_a_group_twice_creates_none() {
 }
 
 #[test]
+fn a_sorted_list_is_refused_only_if_one_of_its_groups_exists() {
+    for existing in ["a", "b", "c", "d", "e", "f", "g"] {
+        let mut w = World::new();
+        w.create(existing, plain());
+        let names = ["b", "d", "f"];
+        let groups = names.map(|name| (group(name), plain())).into();
+        let outcome = w.apply(Command::CreateGroups { groups });
+        assert_eq!(outcome.is_err(), names.contains(&existing), "{existing}");
+    }
+}
+
+#[test]
 fn required_labels_keep_others_out() {
     let mut w = World::new();
     let (a, b) = (w.open_spec(zoned("a", "x")), w.open_spec(zoned("b", "y")));
