@@ -26,14 +26,15 @@ pub const CANDIDATES_MAX: usize = 64;
 /// hasher has no random seed, so that simulated runs repeat.
 type Tenures = IndexMap<TenureId, Held, FixedState>;
 
-/// A session's part in one tenure.
+/// A session's part in one tenure. What only its announcement needs is boxed, to keep the map small.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Held {
     part: Part,
     token: FencingToken,
-    predecessor: Option<Predecessor>,
+    /// Until it is announced.
+    predecessor: Option<Box<Predecessor>>,
     /// The deadline and successor of a handover that is still to be announced.
-    drain: Option<(u64, Option<NodeName>)>,
+    drain: Option<Box<(u64, Option<NodeName>)>>,
     /// The owner was told that it leads.
     announced: bool,
     /// The owner was last told that it is confirmed (by `Activated` or `Confirmed`).
@@ -45,7 +46,7 @@ impl Held {
         Self {
             part,
             token,
-            predecessor,
+            predecessor: predecessor.map(Box::new),
             drain: None,
             announced: false,
             confirmed: false,
@@ -64,9 +65,10 @@ impl Held {
                 out.push(LeaseEvent::Activated {
                     tenure: tenure.clone(),
                     token: self.token,
-                    predecessor: self.predecessor,
+                    predecessor: self.predecessor.take().map(|boxed| *boxed),
                 });
-                if let Some((deadline_ms, successor)) = self.drain.take() {
+                if let Some(drain) = self.drain.take() {
+                    let (deadline_ms, successor) = *drain;
                     out.push(LeaseEvent::Draining {
                         tenure: tenure.clone(),
                         deadline_ms,
@@ -521,7 +523,7 @@ impl LeaseCore {
                 successor,
             });
         } else {
-            held.drain = Some((deadline_ms, successor));
+            held.drain = Some(Box::new((deadline_ms, successor)));
         }
     }
 
@@ -566,7 +568,7 @@ impl LeaseCore {
         }
         let announced = held.announced;
         if part == Part::Draining && !announced {
-            held.drain = Some((deadline_ms, successor.clone()));
+            held.drain = Some(Box::new((deadline_ms, successor.clone())));
         } else if part != Part::Draining {
             held.drain = None;
         }
