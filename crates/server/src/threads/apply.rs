@@ -40,7 +40,7 @@ pub(crate) fn spawn(
 
 /// How long to wait before freeing replaced versions of the state. Announcing a large change to
 /// clients needs the processors first.
-const FREE_AFTER: Duration = Duration::from_millis(100);
+const FREE_AFTER: Duration = Duration::from_millis(500);
 /// How many of them may wait: each can take as much memory as the state.
 const RETIRED_MAX: usize = 2;
 
