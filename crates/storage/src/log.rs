@@ -194,6 +194,8 @@ impl Found {
 
 /// A larger buffer is shrunk to this after each batch.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
+/// What preallocation writes, piece by piece.
+static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
 impl<D: Disk> FileLog<D> {
     /// Opens the log in a directory. Everything it returns is durable.
@@ -503,13 +505,11 @@ impl<F: DiskFile> Current<F> {
             return Ok(());
         }
         let target = (end + ahead).next_multiple_of(PAGE);
-        let zeros = vec![
-            0;
-            usize::try_from(target - self.allocated)
-                .expect("a batch fits the address space")
-        ];
-        self.write(self.allocated, &zeros)?;
-        self.allocated = target;
+        while self.allocated < target {
+            let bytes = (target - self.allocated).min(ZEROS.len() as u64);
+            self.write(self.allocated, &ZEROS[..bytes as usize])?;
+            self.allocated += bytes;
+        }
         Ok(())
     }
 
