@@ -11,6 +11,7 @@
 //! log, and a watch is little more than its next revision (docs/key-space.md#the-change-log).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use quorate_coord::kv::{Blob, KeyRange, KeyValue, KvChange, KvStore};
 
@@ -371,10 +372,10 @@ impl<W: Clone> KvWatches<W> {
     }
 
     /// Queues events. If the queue is full, the watch falls behind.
-    fn deliver(&mut self, key: WatchKey, events: Vec<KvEvent>, woken: &mut Vec<W>) {
+    fn deliver(&mut self, key: WatchKey, events: Vec<Arc<KvEvent>>, woken: &mut Vec<W>) {
         let first = events[0].change.mod_revision();
         let last = events[events.len() - 1].change.mod_revision();
-        let bytes: usize = events.iter().map(KvEvent::size_bytes).sum();
+        let bytes: usize = events.iter().map(|event| event.size_bytes()).sum();
         let watch = self.watches.get_mut(&key).expect("the index names it");
         let id = watch.stream;
         let stream = self.streams.get_mut(&id).expect("a watch has its stream");

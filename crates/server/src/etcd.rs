@@ -243,7 +243,7 @@ pub(crate) fn routes(etcd: &Etcd, gate: Gate) -> Router {
     }
     let routes = Routes::new(gate.kv.clone())
         .add_service(gate.lease.clone())
-        .add_service(limited!(pb::watch_server::WatchServer<Etcd>))
+        .add_service(watch::WatchService(etcd.clone()))
         .add_service(limited!(pb::cluster_server::ClusterServer<Etcd>))
         .add_service(limited!(pb::maintenance_server::MaintenanceServer<Etcd>))
         .add_service(limited!(pb::auth_server::AuthServer<Etcd>))

@@ -19,9 +19,7 @@ pub use connection::{PolledLast, Unvectored};
 pub use convert::{error_of, never_sent};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
 pub use service::{refusal, routes};
-
-// For the generated code.
-use small_buffers::SmallBuffers;
+pub use small_buffers::SmallBuffers;
 
 mod proto {
     #![expect(

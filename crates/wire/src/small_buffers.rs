@@ -15,8 +15,8 @@ const BUFFER_BYTES: usize = 512;
 const TOGETHER_BYTES: usize = 32 * 1024;
 
 /// Encodes `T` and decodes `U`.
-#[derive(Default)]
-pub(crate) struct SmallBuffers<T, U>(PhantomData<(T, U)>);
+#[derive(Debug, Default)]
+pub struct SmallBuffers<T, U>(PhantomData<(T, U)>);
 
 impl<T: Message + 'static, U: Message + Default + 'static> Codec for SmallBuffers<T, U> {
     type Encode = T;

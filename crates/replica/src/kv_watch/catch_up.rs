@@ -2,6 +2,7 @@
 //! without a lock.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::index::{Index, Keys};
 use super::piece::Piece;
@@ -23,7 +24,7 @@ pub struct KvCaught {
     pub(super) through: u64,
     /// Watches whose next revision is older have lost changes.
     pub(super) compacted: u64,
-    pub(super) found: BTreeMap<WatchKey, Vec<KvEvent>>,
+    pub(super) found: BTreeMap<WatchKey, Vec<Arc<KvEvent>>>,
 }
 
 impl KvCatchUp {

@@ -1,5 +1,7 @@
 //! The requests and notices of watches, and the limits of what may wait.
 
+use std::sync::{Arc, OnceLock};
+
 use quorate_coord::kv::{KeyRange, KeyValue, KvChange};
 
 /// The id in notices that concern all watches of a stream, or none.
@@ -37,16 +39,33 @@ pub enum KvWatchRefusal {
     Denied(String),
 }
 
-/// A change, as sent to a watch.
+/// A change, as sent to watches. All that get it at the same time share it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KvEvent {
     /// The change.
     pub change: KvChange,
     /// The previous version, if requested and not compacted.
     pub prev: Option<KeyValue>,
+    encoded: OnceLock<Box<[u8]>>,
 }
 
 impl KvEvent {
+    /// An event that is not encoded yet.
+    #[must_use]
+    pub fn new(change: KvChange, prev: Option<KeyValue>) -> Arc<Self> {
+        let encoded = OnceLock::new();
+        Arc::new(Self {
+            change,
+            prev,
+            encoded,
+        })
+    }
+
+    /// Its bytes for the network. Only the first watch that sends it calls `encode`.
+    pub fn encoded(&self, encode: impl FnOnce(&Self) -> Box<[u8]>) -> &[u8] {
+        self.encoded.get_or_init(|| encode(self))
+    }
+
     pub(super) fn size_bytes(&self) -> usize {
         let pair = |pair: &KeyValue| pair.key.len() + pair.value_len();
         let change = match &self.change {
@@ -93,7 +112,7 @@ pub enum KvNotice {
         /// The watch.
         id: i64,
         /// The changes, in order; at least one.
-        events: Vec<KvEvent>,
+        events: Vec<Arc<KvEvent>>,
         /// The watch now has everything through this revision.
         revision: u64,
         /// Whether the answer may be split.

@@ -1,6 +1,7 @@
 //! One bounded piece of a version's changes, sorted by watch.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use quorate_coord::kv::KvChange;
 
@@ -9,7 +10,7 @@ use super::{Filter, KvEvent, KvLog, KvWatchLimits, WatchKey};
 
 pub(super) struct Piece {
     /// The events of each watch.
-    pub(super) found: BTreeMap<WatchKey, Vec<KvEvent>>,
+    pub(super) found: BTreeMap<WatchKey, Vec<Arc<KvEvent>>>,
     /// Everything from the start of the piece through this revision was read.
     pub(super) through: u64,
     /// Whether the log continues.
@@ -46,27 +47,27 @@ impl Piece {
             }
             piece.through = revision;
             changes += 1;
-            // The previous version is looked up once for all watches. Events share their keys and
-            // values, so these count once, too.
-            let mut before = None;
+            // All watches share one of two events: with or without the previous version.
+            let (mut plain, mut with_prev) = (None, None);
             let mut shared_bytes = 0;
             index.find(change.key(), &mut |watch| {
                 let filter = filter_of(watch);
                 if !filter.wants(change) {
                     return;
                 }
-                let prev = (filter.prev_kv && !creates(change)).then(|| {
-                    before
-                        .get_or_insert_with(|| log.at(change.key(), revision - 1))
-                        .clone()
-                });
-                let event = KvEvent {
-                    change: change.clone(),
-                    prev: prev.flatten(),
+                let event = if filter.prev_kv && !creates(change) {
+                    let prev = || log.at(change.key(), revision - 1);
+                    with_prev.get_or_insert_with(|| KvEvent::new(change.clone(), prev()))
+                } else {
+                    plain.get_or_insert_with(|| KvEvent::new(change.clone(), None))
                 };
                 shared_bytes = shared_bytes.max(event.size_bytes());
                 bytes += size_of::<KvEvent>();
-                piece.found.entry(watch).or_default().push(event);
+                piece
+                    .found
+                    .entry(watch)
+                    .or_default()
+                    .push(Arc::clone(event));
             });
             bytes += shared_bytes;
         }

@@ -126,7 +126,7 @@ fn dispatch(hub: &mut Hub, log: &Log) -> Vec<u32> {
 /// Notices as text: `+1@5` created, `1:a=x,-b@7` events, `!1` cancelled, `!1 compacted 4`, `~1@9`
 /// progress, `no ...` refused.
 fn short(notices: &[KvNotice]) -> Vec<String> {
-    let one = |event: &KvEvent| {
+    let one = |event: &Arc<KvEvent>| {
         let text = |blob: &Blob| String::from_utf8_lossy(blob).into_owned();
         let change = match &event.change {
             KvChange::Put(now) => format!("{}={}", text(&now.key), text(&now.value_blob())),
@@ -188,6 +188,33 @@ fn ids_are_chosen_or_drawn_and_a_second_of_an_id_is_refused() {
         "+7@1",
     ];
     assert_eq!(told, expected);
+}
+
+#[test]
+fn a_change_is_encoded_once_with_its_previous_version_and_once_without() {
+    let mut log = Log::new();
+    log.write(&[("a", Some("1"))]);
+    let (mut hub, stream) = hub(&log);
+    for prev_kv in [false, true, false, true] {
+        let spec = KvWatchSpec {
+            prev_kv,
+            ..spec("a", "")
+        };
+        hub.create(stream, &spec, log.revision);
+    }
+    drain(&mut hub, stream, &log);
+    log.write(&[("a", Some("2"))]);
+    dispatch(&mut hub, &log);
+    let told = drain(&mut hub, stream, &log);
+    assert_eq!(
+        short(&told),
+        ["0:a=2@3", "1:a=2(1)@3", "2:a=2@3", "3:a=2(1)@3"]
+    );
+    let encoded_by = (0..).zip(&told).map(|(watch, notice)| match notice {
+        KvNotice::Events { events, .. } => events[0].encoded(|_| [watch].into())[0],
+        other => panic!("{other:?}"),
+    });
+    assert_eq!(encoded_by.collect::<Vec<_>>(), [0, 1, 0, 1]);
 }
 
 #[test]

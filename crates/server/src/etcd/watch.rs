@@ -3,32 +3,30 @@
 //!
 //! The replica crate decides what each watch receives, and the hub holds the queues.
 
+mod answer;
+mod service;
+
 use std::pin::Pin;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use prost::Message;
-use quorate_coord::kv::{Blob, KeyRange, KvChange, KvError};
-use quorate_replica::{KvEvent, KvNotice, KvWatchRefusal, KvWatchSpec, NO_WATCH_ID};
-use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
+use quorate_coord::kv::{Blob, KeyRange, KvError};
+use quorate_replica::{KvNotice, KvWatchRefusal, KvWatchSpec, NO_WATCH_ID};
+use quorate_wire::etcd::etcdserverpb as pb;
 use tokio_stream::Stream;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::{Etcd, MESSAGE_BYTES_MAX, convert, errors};
+use super::{Etcd, convert, errors};
 use crate::publish::kv_hub::{KvReader, KvStream};
 
-type Answer = Result<pb::WatchResponse, Status>;
-type Answers = Pin<Box<dyn Stream<Item = Answer> + Send>>;
+use answer::{Answer, Parts};
+pub(super) use service::WatchService;
 
-#[tonic::async_trait]
-impl pb::watch_server::Watch for Etcd {
-    type WatchStream = Answers;
+type Answers = Pin<Box<dyn Stream<Item = Result<Answer, Status>> + Send>>;
 
-    async fn watch(
-        &self,
-        request: Request<Streaming<pb::WatchRequest>>,
-    ) -> Result<Response<Answers>, Status> {
+impl Etcd {
+    fn watch(&self, request: Request<Streaming<pb::WatchRequest>>) -> Response<Answers> {
         let (metadata, extensions, requests) = request.into_parts();
         let context = Request::from_parts(metadata, extensions, ());
         let (stream, reader) = self.api.kv_hub.open();
@@ -42,7 +40,8 @@ impl pb::watch_server::Watch for Etcd {
         let telling = Telling {
             etcd: self.clone(),
             reader,
-            parts: Vec::new().into_iter(),
+            notices: Vec::new().into_iter(),
+            parts: Parts::default(),
             hearing: AbortOnDropHandle::new(hearing),
         };
         let answers = stream::unfold(Some(telling), |telling| async {
@@ -52,7 +51,7 @@ impl pb::watch_server::Watch for Etcd {
                 Err(status) => Some((Err(status), None)),
             }
         });
-        Ok(Response::new(Box::pin(answers)))
+        Response::new(Box::pin(answers))
     }
 }
 
@@ -62,16 +61,22 @@ struct Telling {
     etcd: Etcd,
     reader: KvReader,
     /// What is left of the last notices.
-    parts: std::vec::IntoIter<pb::WatchResponse>,
+    notices: std::vec::IntoIter<KvNotice>,
+    /// What is left of the notice before these.
+    parts: Parts,
     /// Reads the client's requests, and ends with the error that broke their stream.
     hearing: AbortOnDropHandle<Status>,
 }
 
 impl Telling {
-    async fn next(&mut self) -> Answer {
+    async fn next(&mut self) -> Result<Answer, Status> {
         loop {
             if let Some(part) = self.parts.next() {
                 return Ok(part);
+            }
+            if let Some(notice) = self.notices.next() {
+                self.parts = self.etcd.watch_answer(notice);
+                continue;
             }
             let notices = tokio::select! {
                 biased;
@@ -80,22 +85,7 @@ impl Telling {
                     return Err(ended.unwrap_or_else(|_| Status::internal("quorate: a watch failed; see the server's log")));
                 }
             };
-            let mut parts = Vec::with_capacity(notices.len());
-            for notice in notices {
-                let fragment = matches!(notice, KvNotice::Events { fragment: true, .. });
-                let response = self.etcd.watch_response(notice);
-                self.etcd
-                    .api
-                    .metrics
-                    .kv_watch_events
-                    .increment(response.events.len() as u64);
-                if fragment {
-                    parts.extend(fragments(response));
-                } else {
-                    parts.push(response);
-                }
-            }
-            self.parts = parts.into_iter();
+            self.notices = notices.into_iter();
         }
     }
 }
@@ -159,13 +149,13 @@ impl Etcd {
         }
     }
 
-    fn watch_response(&self, notice: KvNotice) -> pb::WatchResponse {
+    fn watch_answer(&self, notice: KvNotice) -> Parts {
         let response = |watch_id, revision| pb::WatchResponse {
             header: Some(self.header(revision)),
             watch_id,
             ..pb::WatchResponse::default()
         };
-        match notice {
+        let head = match notice {
             KvNotice::Created { id, revision } => pb::WatchResponse {
                 created: true,
                 ..response(id, revision)
@@ -196,13 +186,17 @@ impl Etcd {
                 id,
                 events,
                 revision,
-                fragment: _,
-            } => pb::WatchResponse {
-                events: events.iter().map(event).collect(),
-                ..response(id, revision)
-            },
+                fragment,
+            } => {
+                self.api
+                    .metrics
+                    .kv_watch_events
+                    .increment(events.len() as u64);
+                return Parts::new(response(id, revision), events, fragment);
+            }
             KvNotice::Progress { id, revision } => response(id, revision),
-        }
+        };
+        Parts::new(head, Vec::new(), false)
     }
 }
 
@@ -229,25 +223,6 @@ fn spec(create: &pb::WatchCreateRequest) -> KvWatchSpec {
     }
 }
 
-fn event(event: &KvEvent) -> mvccpb::Event {
-    let (kind, kv) = match &event.change {
-        KvChange::Put(now) => (mvccpb::event::EventType::Put, convert::key_value(now)),
-        KvChange::Delete { key, mod_revision } => {
-            let gone = mvccpb::KeyValue {
-                key: convert::bytes(key),
-                mod_revision: convert::signed(*mod_revision),
-                ..mvccpb::KeyValue::default()
-            };
-            (mvccpb::event::EventType::Delete, gone)
-        }
-    };
-    mvccpb::Event {
-        r#type: kind.into(),
-        kv: Some(kv),
-        prev_kv: event.prev.as_ref().map(convert::key_value),
-    }
-}
-
 /// etcd's text for a watch from a negative revision.
 fn before_all() -> String {
     let compacted = KvError::Compacted {
@@ -268,74 +243,4 @@ fn in_words(status: &Status) -> String {
         _ => "Unknown",
     };
     format!("rpc error: code = {code} desc = {}", status.message())
-}
-
-/// Splits an answer into parts below the size limit, but never an event. All parts but the last say
-/// that more follows.
-fn fragments(mut response: pb::WatchResponse) -> Vec<pb::WatchResponse> {
-    if response.encoded_len() < MESSAGE_BYTES_MAX || response.events.len() < 2 {
-        return vec![response];
-    }
-    let events = std::mem::take(&mut response.events);
-    response.fragment = true;
-    let empty = response.encoded_len();
-    let mut parts = Vec::new();
-    let mut part = response.clone();
-    let mut bytes = empty;
-    for event in events {
-        let len = event.encoded_len();
-        let more = 1 + prost::length_delimiter_len(len) + len;
-        if !part.events.is_empty() && bytes + more >= MESSAGE_BYTES_MAX {
-            parts.push(std::mem::replace(&mut part, response.clone()));
-            bytes = empty;
-        }
-        bytes += more;
-        part.events.push(event);
-    }
-    part.fragment = false;
-    parts.push(part);
-    parts
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn large(key: &str, bytes: usize) -> mvccpb::Event {
-        mvccpb::Event {
-            kv: Some(mvccpb::KeyValue {
-                key: key.to_owned().into(),
-                value: vec![b'x'; bytes].into(),
-                ..mvccpb::KeyValue::default()
-            }),
-            ..mvccpb::Event::default()
-        }
-    }
-
-    #[test]
-    fn a_large_answer_is_cut_between_events_below_the_limit() {
-        let check = |sizes: &[usize], expected: &[usize]| {
-            let keys = sizes.iter().enumerate();
-            let response = pb::WatchResponse {
-                watch_id: 7,
-                events: keys.map(|(n, size)| large(&n.to_string(), *size)).collect(),
-                ..pb::WatchResponse::default()
-            };
-            let parts = fragments(response.clone());
-            let lens: Vec<_> = parts.iter().map(|part| part.events.len()).collect();
-            assert_eq!(lens, expected);
-            let last = parts.len() - 1;
-            for (n, part) in parts.iter().enumerate() {
-                assert_eq!((part.watch_id, part.fragment), (7, n < last));
-                assert!(part.encoded_len() < MESSAGE_BYTES_MAX || part.events.len() == 1);
-            }
-            let all: Vec<_> = parts.into_iter().flat_map(|part| part.events).collect();
-            assert_eq!(all, response.events);
-        };
-        const MIB: usize = 1024 * 1024;
-        check(&[10, 10], &[2]);
-        check(&[3 * MIB], &[1]);
-        check(&[MIB, MIB, MIB], &[1, 1, 1]);
-        check(&[MIB, MIB / 2, MIB / 4, MIB, 10, 3 * MIB, 5], &[3, 2, 1, 1]);
-    }
 }

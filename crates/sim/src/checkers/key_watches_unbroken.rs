@@ -3,6 +3,7 @@
 //! only then (docs/key-space.md#the-change-log).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use quorate_coord::kv::{KeyRange, KeyValue, KvChange};
 use quorate_replica::KvEvent;
@@ -83,7 +84,7 @@ impl KeyWatches {
     pub fn on_events(
         &mut self,
         id: WatchId,
-        events: &[KvEvent],
+        events: &[Arc<KvEvent>],
         through: u64,
         space: &KeySpace,
     ) -> Verdict {
