@@ -71,8 +71,7 @@ impl Dimension {
 
     const fn sizes(self) -> [usize; 4] {
         match self {
-            Self::Groups => [0, 10_000, 100_000, 1_000_000],
-            Self::Sessions => [0, 10_000, 30_000, 100_000],
+            Self::Groups | Self::Sessions => [0, 10_000, 100_000, 1_000_000],
             Self::Nodes => [0, 100, 300, 1_000],
             Self::Watchers => [0, 1_000, 3_000, 10_000],
             Self::Voters => [1, 3, 5, 7],

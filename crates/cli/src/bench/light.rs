@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
+use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Request, Uri};
 use prost::Message;
 use quorate_client::Client;
@@ -60,7 +61,7 @@ pub(super) fn as_user(client: Client) -> Client {
 /// A connection to one server.
 pub(super) struct Connection {
     sender: SendRequest<Bytes>,
-    endpoint: String,
+    authority: Authority,
 }
 
 /// One method of one server. Clones share the connection.
@@ -84,7 +85,8 @@ impl From<h2::Error> for Refused {
 impl Connection {
     /// Connects to an `http://` endpoint.
     pub(super) async fn open(endpoint: &str) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(authority(endpoint)?).await;
+        let authority = authority(endpoint)?;
+        let stream = TcpStream::connect(authority.as_str()).await;
         let stream = stream.with_context(|| format!("connect to {endpoint}"))?;
         stream.set_nodelay(true)?;
         let (sender, connection) = h2::client::Builder::new()
@@ -96,15 +98,12 @@ impl Connection {
             .with_context(|| format!("speak HTTP/2 with {endpoint}"))?;
         // The task ends when the last sender is dropped.
         tokio::spawn(PolledLast::new(connection));
-        Ok(Self {
-            sender,
-            endpoint: endpoint.trim_end_matches('/').to_owned(),
-        })
+        Ok(Self { sender, authority })
     }
 
     /// A method, such as `etcdserverpb.KV/Put`.
     pub(super) fn method(&self, name: &str) -> Method {
-        let uri = format!("{}/{name}", self.endpoint);
+        let uri = format!("http://{}/{name}", self.authority);
         Method {
             sender: self.sender.clone(),
             uri: uri.parse().expect("an endpoint and a name make an address"),
@@ -226,18 +225,19 @@ fn check(headers: &HeaderMap) -> Result<(), Refused> {
 }
 
 /// `host:port` of an endpoint.
-fn authority(endpoint: &str) -> anyhow::Result<&str> {
-    match endpoint.strip_prefix("http://") {
-        Some(rest) => Ok(rest.trim_end_matches('/')),
-        None if !endpoint.contains("://") => Ok(endpoint),
-        None => bail!("{endpoint}: the load goes to `http://` endpoints only"),
+fn authority(endpoint: &str) -> anyhow::Result<Authority> {
+    let rest = endpoint.strip_prefix("http://").unwrap_or(endpoint);
+    if rest.contains("://") {
+        bail!("{endpoint}: the load goes to `http://` endpoints only");
     }
+    let authority = rest.trim_end_matches('/').parse();
+    authority.with_context(|| format!("{endpoint}: expected `host:port` or `http://host:port`"))
 }
 
 /// Reads a server's `/metrics`.
 pub(super) async fn metrics(endpoint: &str) -> anyhow::Result<String> {
     let host = authority(endpoint)?;
-    let mut stream = TcpStream::connect(host).await?;
+    let mut stream = TcpStream::connect(host.as_str()).await?;
     let mut request = format!("GET /metrics HTTP/1.0\r\nHost: {host}\r\n");
     if let Some(token) = USER.get().and_then(|user| user.token.to_str().ok()) {
         request.push_str(&format!("Authorization: {token}\r\n"));

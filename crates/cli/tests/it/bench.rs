@@ -52,6 +52,18 @@ fn every_case_is_measured_without_a_failure() {
 }
 
 #[test]
+fn endpoints_need_no_scheme_and_a_wrong_one_is_named() {
+    let cluster = Cluster::start();
+    let bench = |endpoint: &str| {
+        run(quorate().args(["--endpoints", endpoint, "bench", "--time", "100ms", "put@1"]))
+    };
+    let address = cluster.endpoints()[0].replace("http://", "");
+    assert!(bench(&address).ok().contains("put@1"));
+    let with_path = format!("{address}/v3");
+    bench(&with_path).fails(1, &format!("{with_path}: expected `host:port`"));
+}
+
+#[test]
 fn growth_shows_each_size_and_draws_it() {
     let directory = tempfile::tempdir().unwrap();
     let picture = directory.path().join("growth.svg");
