@@ -15,6 +15,11 @@ fn recorded(cluster: &Cluster) {
     eventually("the record is on", || {
         (cluster.run(&["audit", "on"]).code == 0).then_some(())
     });
+    // The leader records the servers' keys a moment later.
+    eventually("every server has a verifier", || {
+        let told = cluster.run(&["audit", "status"]).ok();
+        (told.matches("VERIFIER").count() == 3).then_some(())
+    });
 }
 
 fn led_by(cluster: &Cluster, name: &str) {
