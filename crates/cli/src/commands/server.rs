@@ -148,6 +148,10 @@ impl ServerArgs {
             return Ok(0);
         }
         start_logging(&config.log_filter)?;
+        // The kernel would fill freed memory up to huge pages again, so that an idle server grows.
+        if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+            tracing::warn!(%error, "cannot turn off transparent huge pages: memory use may be higher");
+        }
         if !config.join.is_empty() {
             config.joined = Some(join::join(&config, context).await?);
         }

@@ -250,3 +250,13 @@ fn on_sighup_a_server_goes_on() {
     drop(get.stdout.take());
     assert!(get.wait().unwrap().success());
 }
+
+#[test]
+fn a_server_uses_no_transparent_huge_pages() {
+    let mut cluster = Cluster::start();
+    let path = format!("/proc/{}/status", cluster.server(0).id());
+    eventually("huge pages are off", || {
+        let status = std::fs::read_to_string(&path).unwrap();
+        status.contains("THP_enabled:\t0").then_some(())
+    });
+}
