@@ -26,7 +26,7 @@ pub const CANDIDATES_MAX: usize = 64;
 /// hasher has no random seed, so that simulated runs repeat.
 type Tenures = IndexMap<TenureId, Held, FixedState>;
 
-/// A session's part in one tenure. What only its announcement needs is boxed, to keep the map small.
+/// A session's part in one tenure. Fields for its announcement are boxed, to keep the map small.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Held {
     part: Part,
