@@ -37,7 +37,7 @@ impl Deadline {
         self.refused_after = self.refused_after.max(after);
     }
 
-    /// Whether an attempt that starts then would likely be answered in time.
+    /// Whether an attempt that begins at `start` would likely be answered before the deadline.
     pub(crate) fn allows_retry(&self, start: Instant) -> bool {
         self.left(start) > self.refused_after + self.margin
     }

@@ -148,7 +148,7 @@ impl ServerArgs {
             return Ok(0);
         }
         start_logging(&config.log_filter)?;
-        // The kernel would fill freed memory up to huge pages again, so that an idle server grows.
+        // Otherwise khugepaged merges partly freed memory into huge pages, and idle servers grow.
         if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
             tracing::warn!(%error, "cannot turn off transparent huge pages: memory use may be higher");
         }

@@ -39,7 +39,7 @@ pub enum KvWatchRefusal {
     Denied(String),
 }
 
-/// A change, as sent to watches. All that get it at the same time share it.
+/// A change, as sent to watches. Watches that receive it together share one instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KvEvent {
     /// The change.
