@@ -1,14 +1,13 @@
 //! Lets groups with equal bodies share one.
 //!
 //! One apply may change a million groups, mostly in the same few ways. Sharing what is equal then
-//! saves most of the memory, and most of the time, half of which went to fresh memory.
+//! saves most of the memory. Each change is computed for its own group and only then compared, so
+//! sharing cannot affect the state. A cache of transitions would be faster, but an input that its
+//! key omits gives a group another group's result.
 
 use std::sync::Arc;
 
-use quorate_types::{Cause, SessionId};
-
-use crate::footprint::count_alike;
-use crate::group::{Criterion, GroupBody};
+use crate::group::GroupBody;
 
 /// So many changes of an apply are made without looking for equal ones. Most applies change one
 /// group.
@@ -16,47 +15,6 @@ const FEW: usize = 4;
 /// How many bodies are remembered at first. Where more than that take turns, it becomes more.
 const PLACES_MIN: usize = 64;
 const PLACES_MAX: usize = 16_384;
-/// How many changes are remembered.
-const CHANGES: usize = 128;
-
-/// How a group changes. Within one apply, the same manner turns equal bodies into equal ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Manner {
-    /// In a way of its own.
-    Own,
-    /// The session stands, with the spec at this position of its command.
-    Stood(SessionId, u32),
-    /// The session stops standing, because it ended.
-    Left(SessionId),
-    /// The session ended, and with it the tenure that it held.
-    HolderLeft(SessionId, Cause),
-    /// The session wins an election.
-    Won(SessionId, Criterion),
-}
-
-#[derive(Clone, Debug)]
-struct Made {
-    before: Arc<GroupBody>,
-    manner: Manner,
-    after: After,
-}
-
-/// A body after a change.
-#[derive(Clone, Debug)]
-pub(crate) struct After {
-    pub(crate) body: Arc<GroupBody>,
-    /// Whether indexes and counters must follow.
-    pub(crate) needs_recount: bool,
-}
-
-impl After {
-    fn new(before: &GroupBody, body: Arc<GroupBody>) -> Self {
-        Self {
-            needs_recount: !count_alike(before, &body),
-            body,
-        }
-    }
-}
 
 /// What one apply has made of groups' bodies. It says nothing about the state.
 #[derive(Clone, Debug, Default)]
@@ -66,13 +24,11 @@ pub(crate) struct Alike {
     bodies: Vec<Option<Arc<GroupBody>>>,
     /// How often a body has lost its place to another one.
     displaced: usize,
-    /// Empty, or places by a hash of the body before and the manner.
-    made: Vec<Option<Made>>,
 }
 
 /// A hash of what mostly differs between bodies that one apply makes: who leads and why, who stands,
 /// and since when.
-fn hash_of(body: &GroupBody) -> usize {
+pub(crate) fn hash_of(body: &GroupBody) -> usize {
     let tenure = body.tenure.as_ref();
     let holder = tenure.and_then(|tenure| tenure.holder);
     let won_by = tenure.and_then(|tenure| tenure.won_by);
@@ -93,45 +49,6 @@ fn mix(all: u64, one: u64) -> u64 {
 }
 
 impl Alike {
-    /// What a change makes of a body.
-    pub(crate) fn change(
-        &mut self,
-        before: &Arc<GroupBody>,
-        manner: Manner,
-        change: impl FnOnce(&mut GroupBody),
-    ) -> After {
-        let make = || {
-            let mut body = GroupBody::clone(before);
-            change(&mut body);
-            body
-        };
-        if manner == Manner::Own || self.changes < FEW {
-            return After::new(before, self.share(make()));
-        }
-        if self.made.is_empty() {
-            self.made.resize(CHANGES, None);
-        }
-        let how = match manner {
-            Manner::Own | Manner::Stood(..) | Manner::Left(_) | Manner::HolderLeft(..) => 0,
-            Manner::Won(session, criterion) => mix(mix(0, session.0), criterion as u64),
-        };
-        let place = mix(mix(0, Arc::as_ptr(before).addr() as u64), how) as usize % CHANGES;
-        if let Some(made) = &self.made[place]
-            && made.manner == manner
-            && Arc::ptr_eq(&made.before, before)
-        {
-            debug_assert_eq!(*made.after.body, make(), "{manner:?} depends on the group");
-            return made.after.clone();
-        }
-        let after = After::new(before, self.share(make()));
-        self.made[place] = Some(Made {
-            before: Arc::clone(before),
-            manner,
-            after: after.clone(),
-        });
-        after
-    }
-
     /// An equal body of before, or this one, which is then remembered.
     pub(crate) fn share(&mut self, body: GroupBody) -> Arc<GroupBody> {
         self.changes += 1;

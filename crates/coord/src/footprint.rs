@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use quorate_types::{ClusterTime, GroupKey, NodeName, Phase, Position, SessionId};
 
-use crate::alike::Manner;
 use crate::group::{Group, GroupBody, PendingKind};
 use crate::group_set::GroupSet;
 use crate::rare::RareMap;
@@ -72,11 +71,6 @@ impl<'a> Footprint<'a> {
     }
 }
 
-/// Whether two bodies contribute the same.
-pub(crate) fn count_alike(one: &GroupBody, other: &GroupBody) -> bool {
-    Footprint::of(one) == Footprint::of(other)
-}
-
 #[derive(Clone, Copy, PartialEq)]
 enum Sign {
     Plus,
@@ -111,24 +105,20 @@ impl State {
     /// Edits a group and updates indexes and counters.
     pub(crate) fn edit<R>(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody) -> R) -> R {
         let mut result = None;
-        self.change(id, Manner::Own, |group| result = Some(change(group)));
+        self.change(id, |group| result = Some(change(group)));
         result.expect("the change was made")
     }
 
     /// Changes a group, and updates indexes and counters. No other code changes a stored group.
     /// Returns it, and what it was.
-    pub(crate) fn change(
-        &mut self,
-        id: GroupId,
-        manner: Manner,
-        change: impl FnOnce(&mut GroupBody),
-    ) -> Changed {
+    pub(crate) fn change(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody)) -> Changed {
         let group = self.groups.get_mut(id).expect("an edited group exists");
-        let new = self.alike.change(&group.body, manner, change);
-        let old = std::mem::replace(&mut Arc::make_mut(group).body, new.body);
+        let mut body = GroupBody::clone(&group.body);
+        change(&mut body);
+        let old = std::mem::replace(&mut Arc::make_mut(group).body, self.alike.share(body));
         let group = Arc::clone(group);
-        if new.needs_recount {
-            let (before, after) = (Footprint::of(&old), Footprint::of(&group));
+        let (before, after) = (Footprint::of(&old), Footprint::of(&group));
+        if before != after {
             let full = self.full_nodes(&before);
             self.count(id, &before, Sign::Minus);
             self.count(id, &after, Sign::Plus);

@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use quorate_types::{GroupName, Revision};
 
+use crate::alike::hash_of;
 use crate::group::{Group, GroupBody, Tenure};
 use crate::kv::{KvStore, Value};
 use crate::lifecycle::Context;
@@ -138,7 +139,7 @@ struct Descriptions<'a>(Vec<Option<Described<'a>>>);
 
 struct Described<'a> {
     created: Revision,
-    group: &'a GroupBody,
+    group: &'a Arc<GroupBody>,
     rest: Arc<Box<str>>,
 }
 
@@ -151,11 +152,11 @@ impl<'a> Descriptions<'a> {
     }
 
     fn of(&mut self, group: &'a Group) -> &Arc<Box<str>> {
-        let (created, body) = (group.key.created, &*group.body);
-        // Neighbours in memory are about this far apart, so it spreads them.
-        let place = std::ptr::from_ref(body).addr() / size_of::<GroupBody>() % self.0.len();
+        let (created, body) = (group.key.created, &group.body);
+        let place = hash_of(body) % self.0.len();
+        // Compares all inputs of `describe`.
         let known = self.0[place].take();
-        let known = known.filter(|it| std::ptr::eq(it.group, body) && it.created == created);
+        let known = known.filter(|it| it.created == created && it.group == body);
         let known = known.unwrap_or_else(|| Described {
             created,
             group: body,

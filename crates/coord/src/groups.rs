@@ -8,7 +8,6 @@ use quorate_types::{
     ProposedConfiguration, Revision, SessionKey,
 };
 
-use crate::alike::Manner;
 use crate::elect::missing_label;
 use crate::event::Event;
 use crate::group::{Contender, GroupBody, Pending, PendingKind};
@@ -24,8 +23,6 @@ struct Candidacy {
     node: NodeName,
     priority: i32,
     configuration: Arc<ProposedConfiguration>,
-    /// The position of the first of these groups.
-    first: u32,
 }
 
 impl State {
@@ -199,17 +196,13 @@ impl State {
             node,
             priority: 0,
             configuration: Arc::default(),
-            first: 0,
         };
         let mut last = GroupId(0);
         for (at, (name, spec)) in (0..).zip(groups) {
             if *candidacy.configuration != spec.configuration {
                 candidacy.configuration = Arc::new(spec.configuration.clone());
-                candidacy.first = at;
             }
-            if candidacy.priority != spec.priority {
-                (candidacy.priority, candidacy.first) = (spec.priority, at);
-            }
+            candidacy.priority = spec.priority;
             let done = self
                 .allow(caller, Action::Contend, Some(name.as_str()))
                 .and_then(|()| {
@@ -263,8 +256,7 @@ impl State {
         let is_new = before.is_none();
         let returns = before.is_some_and(|c| c.withdrawing);
         let (phase, spread) = (group.phase, group.spec.spread);
-        let manner = Manner::Stood(key.id, candidacy.first);
-        self.change(id, manner, |group| group.set_contender(key.id, contender));
+        self.change(id, |group| group.set_contender(key.id, contender));
         if is_new {
             self.note_contending(key.id, id, true);
         }

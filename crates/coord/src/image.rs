@@ -348,7 +348,7 @@ impl State {
         }
         for group in self.groups.iter() {
             let id = group.id;
-            let is_filed = self.groups.get(id).is_some_and(|it| Arc::ptr_eq(it, group));
+            let is_filed = self.groups.get(id).is_some_and(|it| it.key == group.key);
             ensure(is_filed && id <= self.group_last, || {
                 format!("group {id:?} is misfiled")
             })?;

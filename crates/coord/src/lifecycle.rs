@@ -13,7 +13,6 @@ use quorate_types::{
     Predecessor, SessionId, TenureId,
 };
 
-use crate::alike::Manner;
 use crate::contract;
 use crate::depose::reports_to_keep;
 use crate::elect::Bid;
@@ -89,21 +88,8 @@ impl State {
         to: Phase,
         cause: Cause,
         change: impl FnOnce(&mut GroupBody),
-    ) {
-        self.transition_alike(cx, id, to, cause, Manner::Own, change);
-    }
-
-    /// A transition that many groups may go through in one apply.
-    fn transition_alike(
-        &mut self,
-        cx: &mut Context<'_>,
-        id: GroupId,
-        to: Phase,
-        cause: Cause,
-        manner: Manner,
-        change: impl FnOnce(&mut GroupBody),
     ) -> Changed {
-        let changed = self.change(id, manner, |group| {
+        let changed = self.change(id, |group| {
             let from = group.phase;
             assert!(
                 contract::is_listed(from, to, cause),
@@ -177,10 +163,8 @@ impl State {
     ) {
         let token = FencingToken(self.revision_next().0);
         let now = self.cluster_time;
-        let manner = winner.map_or(Manner::Own, |(bid, criterion)| {
-            Manner::Won(bid.session, criterion)
-        });
-        self.transition_alike(cx, id, to, Cause::Elected, manner, |group| {
+
+        self.transition(cx, id, to, Cause::Elected, |group| {
             assert!(
                 token > group.token_last,
                 "token {token} does not rise above {}",
@@ -261,21 +245,21 @@ impl State {
         cause: Cause,
         position: Option<Position>,
     ) {
-        self.end_tenure_alike(cx, id, cause, position, Manner::Own, |_| ());
+        self.end_tenure_and(cx, id, cause, position, |_| ());
     }
 
     /// Ends the current tenure, and changes something else of the group at the same time.
-    pub(crate) fn end_tenure_alike(
+    pub(crate) fn end_tenure_and(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
         cause: Cause,
         position: Option<Position>,
-        manner: Manner,
+
         change: impl FnOnce(&mut GroupBody),
     ) {
         let now = self.cluster_time;
-        let ended = self.transition_alike(cx, id, Phase::Vacant, cause, manner, |group| {
+        let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);
             if tenure.activated_at.is_some() {

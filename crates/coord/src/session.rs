@@ -6,7 +6,6 @@ use quorate_types::{
     Cause, NodeAdmission, Phase, Principal, Revision, SessionId, SessionKey, TenureId, Term,
 };
 
-use crate::alike::Manner;
 use crate::event::Event;
 use crate::lifecycle::Context;
 use crate::reply::{Outcome, Rejection, Reply};
@@ -196,8 +195,7 @@ impl State {
         cx.events.reserve(3 * seat.held.len() + EVENTS_BESIDE);
         cx.moved.reserve(2 * seat.held.len());
         for id in seat.held.iter() {
-            let manner = Manner::HolderLeft(session, cause);
-            self.end_tenure_alike(cx, id, cause, None, manner, |group| {
+            self.end_tenure_and(cx, id, cause, None, |group| {
                 group.remove_contender(session);
             });
         }
@@ -210,8 +208,7 @@ impl State {
                 .group_by(id)
                 .is_some_and(|group| group.contenders.contains_key(&session))
             {
-                let manner = Manner::Left(session);
-                self.change(id, manner, |group| group.remove_contender(session));
+                self.change(id, |group| group.remove_contender(session));
             }
         }
         cx.changed |= !seat.contending.is_empty();

@@ -15,7 +15,7 @@ use super::{Blob, KeyValue, KvChange};
 pub(super) struct Filed {
     pub(super) change: KvChange,
     /// Changes are numbered in their order, from 1. A version from before the log has 0.
-    number: u64,
+    pub(super) number: u64,
     /// How many changes ago the key changed before; 0: not within the log.
     before: u32,
     /// How many changes ago the key last had a change of a higher level; 0: not within the log.
@@ -200,7 +200,7 @@ impl History {
             KvChange::Put(_) => {}
             KvChange::Delete { .. } => {
                 let last = self.gone.get(key);
-                if last.is_some_and(|last| Arc::ptr_eq(last, &first)) {
+                if last.is_some_and(|last| last.number == first.number) {
                     self.gone.remove(key);
                 }
             }

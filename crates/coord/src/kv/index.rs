@@ -101,7 +101,7 @@ impl Index {
         let live = &self.live;
         self.size_bytes -= self.history.forget_first(|first| {
             let held = live.get(first.change.key());
-            held.is_some_and(|held| Arc::ptr_eq(held, first))
+            held.is_some_and(|held| held.number == first.number)
         });
     }
 

@@ -486,3 +486,49 @@ fn a_voluntary_wish_ends_with_the_tenure_that_it_was_about() {
     w.contend(b, "g");
     w.check("g", Phase::Preparing, Some(a));
 }
+
+#[test]
+fn equal_groups_released_together_each_follow_their_own_successors_readiness() {
+    for ready in 0..=u8::MAX {
+        let mut world = World::new();
+        let spec = GroupSpec {
+            readiness: true,
+            ..plain()
+        };
+        let names: Vec<_> = (0..8).map(|at| group(&format!("g{at}"))).collect();
+        let groups = names.iter().map(|it| (it.clone(), spec.clone())).collect();
+        done(&world.apply(Command::CreateGroups { groups }));
+        let report = |world: &mut World, session, mask: u8, report| {
+            let chosen = (0..8).filter(|at| mask >> at & 1 == 1);
+            let tenure = |at: usize| world.group(names[at].as_str()).tenure_key().unwrap();
+            let reports = chosen.map(|at| (tenure(at), report)).collect();
+            done(&world.apply(Command::Report { session, reports }));
+        };
+        let [a, b] = ["a", "b"].map(|name| {
+            let session = world.open(name);
+            let groups = names
+                .iter()
+                .map(|it| (it.clone(), ContenderSpec::default()))
+                .collect();
+            done(&world.apply(Command::Contend { session, groups }));
+            session
+        });
+        let position = Position(0);
+        report(&mut world, a, u8::MAX, Report::Ready { position });
+        let admission = NodeAdmission::Draining;
+        done(&world.apply(Command::AdmitNode {
+            node: node("a"),
+            admission,
+        }));
+        report(&mut world, b, ready, Report::Ready { position });
+        report(&mut world, a, u8::MAX, Report::Released { position: None });
+        for (at, name) in names.iter().enumerate() {
+            let phase = if ready >> at & 1 == 1 {
+                Phase::Active
+            } else {
+                Phase::Preparing
+            };
+            world.check(name.as_str(), phase, Some(b));
+        }
+    }
+}

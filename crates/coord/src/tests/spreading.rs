@@ -316,6 +316,7 @@ fn a_large_nodes_end_is_one_apply_and_one_revision() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "it counts allocations")]
 fn groups_that_went_through_the_same_share_a_body_even_after_a_restart() {
     let mut w = World::new();
     w.checked = false;
