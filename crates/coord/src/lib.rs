@@ -89,7 +89,8 @@ pub use reply::{Outcome, Rejection, Reply};
 pub use restore::{RECOVERED_KEYS_PREFIX, RESTORE_RAISE, Restore};
 pub use shard_views::ShardPreview;
 pub use shards::{
-    HOSTS_MAX, REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardHost, ShardSet,
+    HOSTS_MAX, REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardAssignments, ShardHost,
+    ShardSet,
 };
 pub use spec::{
     LEASE_ID_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, NodeSpec, TTL_MS_MAX, TTL_MS_MIN,

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use quorate_types::{
-    BATCH_MAX, ClusterTime, GroupName, HostedShard, NodeName, Revision, SessionId, SessionKey,
-    ShardSpec, Slots,
+    BATCH_MAX, ClusterTime, GroupName, HostedShard, NodeName, Revision, SessionKey, ShardSpec,
+    Slots,
 };
 use serde::{Deserialize, Serialize};
 
@@ -138,6 +138,19 @@ pub struct ShardHost {
     pub away_since: Option<ClusterTime>,
     /// Whether it is to host nothing.
     pub is_drained: bool,
+}
+
+/// The answer to a node that asks which shards it hosts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShardAssignments {
+    /// Changed shards that the node hosts.
+    pub hosted: Vec<HostedShard>,
+    /// Changed shards that the node does not host. It deletes their data.
+    pub others: Vec<GroupName>,
+    /// How many shards the node hosts in all.
+    pub count: u32,
+    /// The revision of the last change of any shard.
+    pub revision: Revision,
 }
 
 /// # Invariants
@@ -304,21 +317,30 @@ impl State {
         standing.is_some_and(|(_, withdraws)| !withdraws)
     }
 
-    /// What a session's node learns: the shards that changed after a revision, those that it hosts
-    /// and those that it does not; how many it hosts in all; and when any shard changed last.
-    #[must_use]
+    /// What a session's node hosts, as far as it changed after the revision `known`.
+    ///
+    /// Nodes delete data by this answer, also by what a full one (`known` is zero) leaves out. So ask
+    /// only a state that is at least as new as any that the node has seen.
+    ///
+    /// # Errors
+    /// `UnknownSession`, `NotANode`: without the node, every shard would seem to be somebody else's.
     pub fn shards_for(
         &self,
-        session: SessionId,
+        session: SessionKey,
         known: Revision,
-    ) -> (Vec<HostedShard>, Vec<GroupName>, u32, Revision) {
+    ) -> Result<ShardAssignments, Rejection> {
+        let found = self.live(session).ok_or(Rejection::UnknownSession {
+            session: session.id,
+        })?;
+        let node = found.node.as_ref().ok_or(Rejection::NotANode {
+            session: session.id,
+        })?;
         let (mut hosted, mut others, mut count) = (Vec::new(), Vec::new(), 0);
-        let node = self.session(session).and_then(|found| found.node.as_ref());
         for (id, shard) in &self.shards.shards {
             let group = self.by_id(*id);
             let name = &group.key.name;
             let told = shard.replicas.iter().filter(|replica| replica.is_told());
-            let own = told.clone().find(|replica| Some(&replica.node) == node);
+            let own = told.clone().find(|replica| replica.node == *node);
             count += u32::from(own.is_some());
             if shard.changed <= known {
                 continue;
@@ -340,7 +362,12 @@ impl State {
                 merges_into: shard.merges_into.clone(),
             });
         }
-        (hosted, others, count, self.shards.changed_at)
+        Ok(ShardAssignments {
+            hosted,
+            others,
+            count,
+            revision: self.shards.changed_at,
+        })
     }
 
     /// When the last change of any shard was.

@@ -11,7 +11,7 @@ use quorate_types::{
 use super::access::LEVEL;
 use super::random::Lcg;
 use super::world::*;
-use crate::{Command, Outcome, Rejection, Restore, State};
+use crate::{Command, Outcome, Rejection, Restore, ShardAssignments, State};
 
 const AWAY_MAX_MS: u64 = 5_000;
 
@@ -77,7 +77,11 @@ impl Fleet {
     /// Has each node stand for what it hosts, and answer its directives.
     fn react(&mut self) {
         for session in self.sessions.values().copied().collect::<Vec<_>>() {
-            let (hosted, _, count, _) = self.world.state.shards_for(session.id, Revision::ZERO);
+            let ShardAssignments { hosted, count, .. } = self
+                .world
+                .state
+                .shards_for(session, Revision::ZERO)
+                .unwrap();
             assert_eq!(hosted.len(), count as usize);
             let name = self.world.state.session(session.id).unwrap().node.clone();
             let may = |shard: &GroupName| {
@@ -295,8 +299,14 @@ fn nodes_host_a_set_that_is_created_again() {
     fleet.join("c1");
     fleet.lose("c1");
     let created = |fleet: &Fleet| {
-        let session = fleet.sessions["a1"].id;
-        fleet.world.state.shards_for(session, Revision::ZERO).0[0].created
+        let session = fleet.sessions["a1"];
+        fleet
+            .world
+            .state
+            .shards_for(session, Revision::ZERO)
+            .unwrap()
+            .hosted[0]
+            .created
     };
     let before = created(&fleet);
     done(&fleet.steer(ShardOrder::Delete { set: group("s") }));
@@ -477,9 +487,9 @@ fn nodes_of_a_restored_cluster_forget_nothing_until_an_operator_says_so() {
     fleet.sessions.clear();
     fleet.join("a1");
     let others = |fleet: &Fleet| {
-        let session = fleet.sessions["a1"].id;
-        let (_, others, ..) = fleet.world.state.shards_for(session, Revision::ZERO);
-        others.len()
+        let session = fleet.sessions["a1"];
+        let assigned = fleet.world.state.shards_for(session, Revision::ZERO);
+        assigned.unwrap().others.len()
     };
     assert_eq!(others(&fleet), 0);
     done(&fleet.steer(ShardOrder::Rebalance { set: group("s") }));
@@ -581,4 +591,27 @@ fn whatever_happens_shards_settle_in_the_end() {
             );
         }
     }
+}
+
+#[test]
+fn session_without_a_live_node_is_refused_instead_of_told_to_delete() {
+    let mut fleet = Fleet::new(&["a1", "b1"], 2);
+    let ended = fleet.sessions["a1"];
+    fleet.lose("a1");
+    let lagging = fleet.world.state.clone();
+    fleet.join("a1");
+    let nodeless = fleet.world.open_client();
+    let (state, new) = (&fleet.world.state, fleet.sessions["a1"]);
+    let same_id = SessionKey {
+        created: Revision(1),
+        ..new
+    };
+    for (state, session) in [(state, ended), (&lagging, new), (state, same_id)] {
+        let unknown = Rejection::UnknownSession {
+            session: session.id,
+        };
+        assert_eq!(state.shards_for(session, Revision::ZERO), Err(unknown));
+    }
+    let refused = state.shards_for(nodeless, Revision::ZERO);
+    assert!(matches!(refused, Err(Rejection::NotANode { .. })));
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorate_coord::{Command, Shard, State};
-use quorate_types::{Action, GroupName, NodeName, ReplicaStatus};
+use quorate_types::{Action, GroupName, NodeName, ReplicaStatus, Revision};
 use quorate_wire::api::{
-    ApiError, Caller, CreateShards, Done, FinishMerge, HostShards, ListShards, ReplicaView,
-    ShardHostView, ShardList, ShardNews, ShardSetView, ShardView, SteerShards, TakeShards,
+    ApiError, Caller, CreateShards, Done, FinishMerge, Freshness, HostShards, ListShards,
+    ReplicaView, ShardHostView, ShardList, ShardNews, ShardSetView, ShardView, SteerShards,
+    TakeShards,
 };
 
 use super::{ApiState, refusal};
@@ -159,15 +160,28 @@ impl ApiState {
         request: TakeShards,
     ) -> Result<ShardNews, ApiError> {
         let (session, known) = (request.session, request.known);
-        let version = self
+        let mut version = self
             .after(caller, session, known, State::shards_changed_at)
             .await?;
-        let (hosted, others, count, revision) = version.state.shards_for(session.id, known);
+        let is_live = version
+            .state
+            .session(session.id)
+            .is_some_and(|it| it.key == session);
+        if !is_live || known == Revision::ZERO || version.state.shards_changed_at() > known {
+            // Nodes delete data by this answer, and give up on an error. A lagging server may not
+            // know the session yet, or a shard that another server has already assigned.
+            version = self.version_at(Freshness::default()).await?;
+        }
+        let state = &version.state;
+        let assigned = state
+            .allow_session(&caller.principal, session)
+            .and_then(|()| state.shards_for(session, known))
+            .map_err(|rejection| refusal::of_rejection(&rejection))?;
         Ok(ShardNews {
-            hosted,
-            others,
-            count,
-            revision,
+            hosted: assigned.hosted,
+            others: assigned.others,
+            count: assigned.count,
+            revision: assigned.revision,
         })
     }
 
