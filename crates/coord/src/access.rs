@@ -4,6 +4,9 @@
 //! Users are those of the key space, and administrators are those with its role `root`. Deliberately
 //! absent: the rights to keys, whose rules are in `kv`.
 
+pub(crate) mod approvals;
+pub(crate) mod permissions;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -13,11 +16,11 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::approvals::ApprovalStore;
+use crate::access::approvals::ApprovalStore;
+use crate::access::permissions::Needs;
 use crate::command::{Command, Envelope, RequestKey};
+use crate::groups::lifecycle::Context;
 use crate::kv::{AuthChange, AuthError, AuthStore, KvCaller, KvError, ROOT, Secret};
-use crate::lifecycle::Context;
-use crate::needs::Needs;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 
@@ -96,7 +99,7 @@ pub(crate) struct AccessStore {
     is_on: bool,
     /// Whether the key space's authentication was off before.
     turned_auth_on: bool,
-    #[serde(deserialize_with = "crate::bounded::map")]
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     pub(crate) grants: OrdMap<String, BTreeSet<AccessGrant>>,
     pub(crate) approvals: Arc<ApprovalStore>,
 }

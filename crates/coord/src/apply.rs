@@ -4,10 +4,10 @@
 use quorate_types::{Action, LogIndex, Term};
 
 use crate::command::{Command, Envelope};
-use crate::dedup::Recall;
 use crate::event::Event;
-use crate::lifecycle::Context;
+use crate::groups::lifecycle::Context;
 use crate::reply::{Outcome, Rejection, Reply};
+use crate::sessions::dedup::Recall;
 use crate::state::State;
 
 /// How often one entry carries on operations and shards, which leaderships wait for and which wait

@@ -1,5 +1,9 @@
 //! Commands, which the log carries to the state machine, and the envelope around each.
 
+mod effort;
+mod size;
+pub(crate) mod validate;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_keys::{PublicKey, Signature};
@@ -12,9 +16,9 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::access::AccessChange;
-use crate::approvals::Decision;
+use crate::access::approvals::Decision;
 use crate::kv::{AuthChange, KvCaller, KvOp};
-use crate::spec::NodeSpec;
+use crate::sessions::spec::NodeSpec;
 
 /// Identifies a request, so that retries take effect once (protocol, section 7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::group::Tenure;
+use crate::groups::group::Tenure;
 
 /// A tenure with its identity, which names the group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

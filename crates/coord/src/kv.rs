@@ -6,6 +6,7 @@
 
 mod auth;
 mod blob;
+pub(crate) mod commands;
 mod error;
 mod request;
 mod value;

@@ -3,6 +3,8 @@
 //!
 //! Deliberately absent: which step is next. That is `drive`.
 
+mod scheduler;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -14,7 +16,7 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::lifecycle::Context;
+use crate::groups::lifecycle::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 

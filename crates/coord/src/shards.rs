@@ -3,6 +3,11 @@
 //! Deliberately absent: what operators order, which is `shard_orders`; where replicas belong, which is
 //! `placement`; and how they get there, which is `rehost`.
 
+mod moves;
+mod orders;
+pub(crate) mod placement;
+pub(crate) mod views;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -13,10 +18,10 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::lifecycle::Context;
+use crate::command::validate::within;
+use crate::groups::lifecycle::Context;
 use crate::reply::{Outcome, Rejection};
 use crate::state::{GroupId, State};
-use crate::validate::within;
 
 /// Most shards of a set.
 pub const SHARDS_MAX: u32 = 10_000;
@@ -158,7 +163,7 @@ pub struct ShardAssignments {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ShardStore {
     pub(crate) sets: BTreeMap<GroupName, ShardSet>,
-    #[serde(deserialize_with = "crate::bounded::map")]
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     pub(crate) shards: OrdMap<GroupId, Arc<Shard>>,
     pub(crate) hosts: BTreeMap<NodeName, Arc<ShardHost>>,
     pub(crate) moving: BTreeSet<GroupId>,

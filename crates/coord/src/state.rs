@@ -13,23 +13,23 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::access::AccessStore;
-use crate::alike::Alike;
+use crate::audit::RecordStore;
 use crate::command::RequestKey;
-use crate::dedup::Dedup;
-use crate::group::Group;
-use crate::group_map::GroupMap;
-use crate::group_set::GroupSet;
-use crate::image::Image;
-use crate::keys::Alarms;
+use crate::groups::alike::Alike;
+use crate::groups::group::Group;
+use crate::groups::map::GroupMap;
+use crate::groups::set::GroupSet;
+use crate::groups::spread::{Balance, Sweep};
+use crate::kv::commands::Alarms;
 use crate::kv::{AuthStore, KvStore};
 use crate::level::FEATURE_LEVEL_FIRST;
 use crate::members::MemberStore;
 use crate::operations::OperationStore;
-use crate::record::RecordStore;
 use crate::reply::Outcome;
+use crate::sessions::dedup::Dedup;
+use crate::sessions::spec::NodeSpec;
 use crate::shards::ShardStore;
-use crate::spec::NodeSpec;
-use crate::spread::{Balance, Sweep};
+use crate::snapshot::Image;
 
 /// A group's number, never reused. Indexes use it, since it is cheaper than a name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -302,9 +302,9 @@ impl AuthStore {
 struct Stored {
     revision: u64,
     token_key: Option<Secret>,
-    #[serde(deserialize_with = "crate::bounded::map")]
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     users: OrdMap<String, Arc<User>>,
-    #[serde(deserialize_with = "crate::bounded::map")]
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     roles: OrdMap<String, Vec<Permission>>,
 }
 

@@ -8,7 +8,7 @@ use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Blob, KeyValue};
-use crate::group_keys;
+use crate::groups::keys as group_keys;
 
 /// A key's value. Its bytes depend on the key: [`KeyValue::value`] returns them.
 #[derive(Clone)]

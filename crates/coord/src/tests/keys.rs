@@ -1,7 +1,7 @@
 //! The key space within the state: leases and their keys, groups as keys, alarms, compaction.
 
 use super::world::{World, done, group, plain};
-use crate::keys::SWEPT_MAX;
+use crate::kv::commands::SWEPT_MAX;
 use crate::kv::{
     Compare, CompareResult, CompareTarget, DeleteRange, KeyRange, KvChange, KvError, KvOp,
     KvOpReply, Put, Range, Txn,

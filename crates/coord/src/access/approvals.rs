@@ -1,0 +1,476 @@
+//! Changes that wait until enough others approve (docs/access.md#approvals).
+//!
+//! The last approval makes the change in its own entry, with the same checks as if it had been
+//! ordered then. A change of the members is not part of this state: the server that sent the last
+//! approval makes it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use quorate_types::{
+    AccessRole, Action, ApprovalRule, ChangeNumber, ClusterTime, Principal, REASON_BYTES_MAX,
+    Revision, Term, WallTime,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::access::EVERYWHERE;
+use crate::access::permissions::Needs;
+use crate::audit::approved;
+use crate::command::{Command, Envelope, RequestKey};
+use crate::groups::lifecycle::Context;
+use crate::reply::{Outcome, Rejection, Reply};
+use crate::state::State;
+
+/// Most approvals that an action can need.
+pub const APPROVALS_MAX: u32 = 16;
+/// The bounds of the time in which a change must be approved, in milliseconds.
+pub const APPROVED_WITHIN_MS: std::ops::RangeInclusive<u64> = 1_000..=30 * 24 * 3_600_000;
+/// Most changes that wait at the same time.
+pub const CHANGES_MAX: usize = 1_000;
+/// How many overrides are remembered.
+pub const OVERRIDES_MAX: usize = 16;
+
+/// What somebody asked for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AskedChange {
+    /// A command.
+    Command(Box<Command>),
+    /// A change of the backbone's members.
+    Members {
+        /// What kind of change.
+        action: Action,
+        /// The change, for people.
+        what: String,
+        /// The change, for the server that makes it.
+        change: String,
+    },
+}
+
+impl AskedChange {
+    /// For people: what it would do.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        match self {
+            Self::Command(command) => command.describe(),
+            Self::Members { what, .. } => what.clone(),
+        }
+    }
+}
+
+/// A change that waits for approvals.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WaitingChange {
+    /// What it would do.
+    pub change: AskedChange,
+    /// Why it needs approvals.
+    pub action: Action,
+    /// The groups that it concerns: those whose names start with this.
+    pub on: String,
+    /// Who asked for it.
+    pub by: Principal,
+    /// When, by the clock of the server that was asked.
+    pub asked_at: WallTime,
+    /// It is dropped then.
+    pub until: ClusterTime,
+    /// What it needs. Later changes of the rule do not count for it.
+    pub rule: ApprovalRule,
+    /// Who approved it.
+    pub approved_by: BTreeSet<Principal>,
+}
+
+/// A change that an administrator made without the approvals that it needed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Override {
+    /// The change's number.
+    pub number: ChangeNumber,
+    /// What it did, for people.
+    pub what: String,
+    /// Who asked for it.
+    pub asked_by: Principal,
+    /// Who made it.
+    pub by: Principal,
+    /// Why, in that administrator's words.
+    pub reason: String,
+    /// When, by the clock of the server that was asked.
+    pub at: WallTime,
+}
+
+/// What somebody decides about a waiting change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Decision {
+    /// Approves it. Nobody approves his own.
+    Approve,
+    /// Drops it. Who asked for it may do so, too.
+    Reject,
+    /// Makes it without the missing approvals, as an administrator.
+    Override {
+        /// Why; not empty.
+        reason: String,
+    },
+}
+
+/// Which actions need approvals, and what waits for them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ApprovalStore {
+    rules: BTreeMap<Action, ApprovalRule>,
+    last: ChangeNumber,
+    waiting: BTreeMap<ChangeNumber, WaitingChange>,
+    /// The oldest first.
+    overrides: Vec<Override>,
+}
+
+impl ApprovalStore {
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let last = self.waiting.last_key_value();
+        if last.is_some_and(|(number, _)| *number > self.last) {
+            return Err("a change that waits for approvals has a number of the future".into());
+        }
+        if self.waiting.len() > CHANGES_MAX || self.overrides.len() > OVERRIDES_MAX {
+            return Err("too many changes wait for approvals, or were overridden".into());
+        }
+        Ok(())
+    }
+
+    pub(crate) fn drop_all(&mut self) {
+        self.waiting.clear();
+    }
+
+    /// False if the action already needs just that.
+    pub(crate) fn require(
+        &mut self,
+        action: Action,
+        rule: Option<ApprovalRule>,
+    ) -> Result<bool, Rejection> {
+        let out_of_bounds = |what: &str, found: String, allowed: String| Rejection::OutOfBounds {
+            what: what.to_owned(),
+            found,
+            allowed,
+        };
+        if !Action::approvable().any(|known| known == action) {
+            let known: Vec<_> = Action::approvable().map(Action::name).collect();
+            let allowed = known.join(", ");
+            return Err(out_of_bounds(
+                "the action that is to need approvals",
+                action.to_string(),
+                allowed,
+            ));
+        }
+        let Some(rule) = rule else {
+            return Ok(self.rules.remove(&action).is_some());
+        };
+        if !(1..=APPROVALS_MAX).contains(&rule.approvals) {
+            return Err(out_of_bounds(
+                "the number of approvals",
+                rule.approvals.to_string(),
+                format!("1 to {APPROVALS_MAX}"),
+            ));
+        }
+        if !APPROVED_WITHIN_MS.contains(&rule.within_ms) {
+            return Err(out_of_bounds(
+                "the time for approvals",
+                format!("{} ms", rule.within_ms),
+                "1 second to 30 days".into(),
+            ));
+        }
+        if matches!(rule.from, AccessRole::Viewer | AccessRole::Node) {
+            return Err(out_of_bounds(
+                "the role that approves",
+                rule.from.to_string(),
+                "approver, operator, admin".into(),
+            ));
+        }
+        Ok(self.rules.insert(action, rule) != Some(rule))
+    }
+}
+
+impl State {
+    /// Which actions need approvals.
+    pub fn approval_rules(&self) -> impl Iterator<Item = (Action, ApprovalRule)> {
+        let rules = self.access.approvals.rules.iter();
+        rules.map(|(action, rule)| (*action, *rule))
+    }
+
+    /// The changes that wait for approvals at a time.
+    pub fn waiting_changes(
+        &self,
+        now: ClusterTime,
+    ) -> impl Iterator<Item = (ChangeNumber, &WaitingChange)> {
+        let waiting = self.access.approvals.waiting.iter();
+        waiting
+            .filter(move |(_, change)| change.until > now)
+            .map(|(number, change)| (*number, change))
+    }
+
+    /// The last changes that were made without the approvals that they needed, the oldest first.
+    #[must_use]
+    pub fn overrides(&self) -> &[Override] {
+        &self.access.approvals.overrides
+    }
+
+    /// The approvals that an action needs while access control is on.
+    #[must_use]
+    pub fn approval_rule(&self, action: Action) -> Option<ApprovalRule> {
+        let rule = self.access.approvals.rules.get(&action);
+        rule.copied().filter(|_| self.is_guarded())
+    }
+
+    /// Executes a command, or if it needs approvals, keeps it until it has them.
+    pub(crate) fn execute_or_ask(
+        &mut self,
+        cx: &mut Context<'_>,
+        term: Term,
+        envelope: &Envelope,
+    ) -> Outcome {
+        let needed = self.governed(envelope).and_then(|(action, on)| {
+            let rule = self.approval_rule(action)?;
+            Some((action, on.to_owned(), rule))
+        });
+        match needed {
+            Some((action, on, rule)) => self.ask(cx, term, envelope, action, on, rule),
+            None => self.execute(cx, term, envelope),
+        }
+    }
+
+    /// What a command does, if that could need approvals.
+    fn governed<'a>(&self, envelope: &'a Envelope) -> Option<(Action, &'a str)> {
+        if envelope.request == RequestKey::Internal {
+            return None;
+        }
+        match (&envelope.command, envelope.command.needs()) {
+            (Command::Auth { .. }, _) => Some((Action::ChangeAccess, "")),
+            (_, Needs::Right(action, on)) => Some((action, on)),
+            (_, Needs::Session(session)) if self.is_of_another(&envelope.principal, session) => {
+                Some((Action::RevokeSession, ""))
+            }
+            _ => None,
+        }
+    }
+
+    fn ask(
+        &mut self,
+        cx: &mut Context<'_>,
+        term: Term,
+        envelope: &Envelope,
+        action: Action,
+        on: String,
+        rule: ApprovalRule,
+    ) -> Outcome {
+        let change = match &envelope.command {
+            Command::AskForMembers {
+                action,
+                what,
+                change,
+            } => AskedChange::Members {
+                action: *action,
+                what: what.clone(),
+                change: change.clone(),
+            },
+            command => {
+                // What would be refused in the end is refused at once.
+                let mut events = Vec::new();
+                let mut trial = self.clone();
+                trial.execute(&mut Context::new(&mut events), term, envelope)?;
+                AskedChange::Command(Box::new(command.clone()))
+            }
+        };
+        let now = self.cluster_time;
+        let store = Arc::make_mut(&mut self.access.approvals);
+        store.waiting.retain(|_, waiting| waiting.until > now);
+        let by = envelope.principal.clone();
+        let mut same = store.waiting.iter();
+        let same = same.find(|(_, waiting)| waiting.by == by && waiting.change == change);
+        let (number, missing) = if let Some((number, waiting)) = same {
+            (*number, waiting.missing(waiting.approved_by.len()))
+        } else {
+            if store.waiting.len() >= CHANGES_MAX {
+                return Err(Rejection::OutOfBounds {
+                    what: "the number of changes that wait for approvals".into(),
+                    found: (store.waiting.len() + 1).to_string(),
+                    allowed: format!("up to {CHANGES_MAX}; reject some first"),
+                });
+            }
+            store.last = store.last.next();
+            let waiting = WaitingChange {
+                change,
+                action,
+                on,
+                by,
+                asked_at: envelope.wall,
+                until: now.plus_ms(rule.within_ms),
+                rule,
+                approved_by: BTreeSet::new(),
+            };
+            store.waiting.insert(store.last, waiting);
+            cx.changed = true;
+            (store.last, rule.approvals)
+        };
+        Err(Rejection::NeedsApproval {
+            change: number,
+            missing,
+            from: rule.from,
+        })
+    }
+
+    /// Whether a user may approve a change that another one asked for.
+    fn may_approve(&self, user: &Principal, waiting: &WaitingChange) -> Result<(), Rejection> {
+        let on = Some(waiting.on.as_str());
+        let grants = self.access.grants.get(user.as_str());
+        let mut grants = grants.into_iter().flatten();
+        let may = |grant: &quorate_types::AccessGrant| {
+            grant.includes(waiting.rule.from) && grant.reaches(on)
+        };
+        if self.is_admin(user) || grants.any(may) {
+            return Ok(());
+        }
+        Err(Rejection::Denied {
+            caller: user.clone(),
+            action: Action::Approve,
+            role: waiting.rule.from,
+            on: on.map(str::to_owned),
+        })
+    }
+
+    pub(crate) fn decide(
+        &mut self,
+        cx: &mut Context<'_>,
+        term: Term,
+        envelope: &Envelope,
+        number: ChangeNumber,
+        decision: &Decision,
+    ) -> Outcome {
+        let caller = &envelope.principal;
+        let waiting = self.access.approvals.waiting.get(&number);
+        let waiting = waiting.filter(|waiting| waiting.until > self.cluster_time);
+        let mut waiting = waiting
+            .ok_or(Rejection::UnknownChange { change: number })?
+            .clone();
+        match decision {
+            Decision::Approve => {
+                if waiting.by == *caller {
+                    return Err(Rejection::OwnChange { change: number });
+                }
+                self.may_approve(caller, &waiting)?;
+                waiting.approved_by.insert(caller.clone());
+                // Roles may have changed since the others approved.
+                let approvals = waiting.approved_by.iter();
+                let approvals = approvals.filter(|user| self.may_approve(user, &waiting).is_ok());
+                let missing = waiting.missing(approvals.count());
+                if missing == 0 {
+                    return self.make(cx, term, envelope, number, waiting, decision);
+                }
+                let store = Arc::make_mut(&mut self.access.approvals);
+                store.waiting.insert(number, waiting);
+                cx.changed = true;
+                Ok(Reply::Decided {
+                    revision: Revision::ZERO,
+                    missing,
+                    members: None,
+                })
+            }
+            Decision::Reject => {
+                if waiting.by != *caller {
+                    self.may_approve(caller, &waiting)?;
+                }
+                Arc::make_mut(&mut self.access.approvals)
+                    .waiting
+                    .remove(&number);
+                cx.changed = true;
+                Self::done()
+            }
+            Decision::Override { reason } => {
+                self.allow(caller, Action::ChangeAccess, EVERYWHERE)?;
+                if !(1..=REASON_BYTES_MAX).contains(&reason.trim().len()) {
+                    return Err(Rejection::OutOfBounds {
+                        what: "the size of the reason in bytes".into(),
+                        found: reason.trim().len().to_string(),
+                        allowed: format!("1 to {REASON_BYTES_MAX}"),
+                    });
+                }
+                let made = Override {
+                    number,
+                    what: waiting.change.describe(),
+                    asked_by: waiting.by.clone(),
+                    by: caller.clone(),
+                    reason: reason.trim().to_owned(),
+                    at: envelope.wall,
+                };
+                let outcome = self.make(cx, term, envelope, number, waiting, decision)?;
+                let overrides = &mut Arc::make_mut(&mut self.access.approvals).overrides;
+                overrides.push(made);
+                if overrides.len() > OVERRIDES_MAX {
+                    overrides.remove(0);
+                }
+                Ok(outcome)
+            }
+        }
+    }
+
+    /// Makes a change that has its approvals, by the rights that its caller has by then. If it is
+    /// refused, it goes on waiting.
+    fn make(
+        &mut self,
+        cx: &mut Context<'_>,
+        term: Term,
+        envelope: &Envelope,
+        number: ChangeNumber,
+        waiting: WaitingChange,
+        decision: &Decision,
+    ) -> Outcome {
+        let made = cx
+            .notes
+            .was_on
+            .then(|| approved(number, &waiting, decision));
+        let members = match waiting.change {
+            AskedChange::Members { action, change, .. } => {
+                self.allow(&waiting.by, action, EVERYWHERE)?;
+                Some(change)
+            }
+            AskedChange::Command(mut command) => {
+                if let Command::Auth {
+                    caller: Some(caller),
+                    ..
+                } = &mut *command
+                {
+                    caller.auth_revision = self.auth.revision();
+                }
+                let asked = Envelope {
+                    principal: waiting.by,
+                    request: RequestKey::Unkeyed,
+                    trace: envelope.trace,
+                    wall: envelope.wall,
+                    cluster_time: envelope.cluster_time,
+                    contract: envelope.contract,
+                    command: *command,
+                };
+                self.authorize(&asked)?;
+                self.execute(cx, term, &asked)?;
+                None
+            }
+        };
+        Arc::make_mut(&mut self.access.approvals)
+            .waiting
+            .remove(&number);
+        cx.changed = true;
+        cx.notes.made = made;
+        Ok(Reply::Decided {
+            revision: Revision::ZERO,
+            missing: 0,
+            members,
+        })
+    }
+
+    /// The command that a change would make.
+    pub(crate) fn asked_command(&self, number: ChangeNumber) -> Option<&Command> {
+        match &self.access.approvals.waiting.get(&number)?.change {
+            AskedChange::Command(command) => Some(command),
+            AskedChange::Members { .. } => None,
+        }
+    }
+}
+
+impl WaitingChange {
+    fn missing(&self, approvals: usize) -> u32 {
+        let approvals = u32::try_from(approvals).unwrap_or(u32::MAX);
+        self.rule.approvals.saturating_sub(approvals)
+    }
+}

@@ -1,0 +1,494 @@
+//! Writes the record of who led what, when and why: what an apply changed becomes an item, and its
+//! hash a leaf of the tree (docs/record.md).
+//!
+//! Deliberately absent: the items themselves. Servers keep them in files.
+
+mod describe;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_record::{Approvals, Change, Frontier, Item, Move, Moved, Moves, Subject, hash_of};
+use quorate_types::{
+    Cause, ChangeNumber, ClusterTime, GroupName, LogIndex, NAME_BYTES_MAX, NodeName, Phase,
+    Principal, ShardOrder, StepPlace, Term, TraceId, WallTime,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::access::AccessChange;
+use crate::access::approvals::{AskedChange, Decision, WaitingChange};
+use crate::command::{Command, Envelope, RequestKey};
+use crate::event::Event;
+use crate::groups::lifecycle::Context;
+use crate::kv::{AuthChange, KvChange};
+use crate::reply::{Outcome, Rejection};
+use crate::state::State;
+
+/// About the most bytes of names in one item, so that it fits into a message.
+const NAME_BYTES_TOGETHER: usize = 3 * 1024 * 1024;
+/// The wall clock is noted at most this often, since every note copies the store.
+const CLOCK_EVERY_MS: u64 = 1_000;
+/// Most prefixes of keys whose changes are recorded.
+const PREFIXES_MAX: usize = 64;
+/// Items are kept for an hour at least, so that a server that was away finds them at the others.
+const RECORD_KEPT_MS_MIN: u64 = 3_600_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RecordStore {
+    pub(crate) is_on: bool,
+    tree: Frontier,
+    /// Changes of keys below these are recorded, too.
+    prefixes: BTreeSet<String>,
+    /// How long items are kept, in milliseconds. `None`: for good.
+    kept_ms: Option<u64>,
+    /// The last wall clock of a caller, and the cluster time then.
+    clock: (ClusterTime, WallTime),
+}
+
+impl RecordStore {
+    /// The record of a new cluster that continues from this one's state. The old items stay with
+    /// the old cluster's servers.
+    pub(crate) fn of_new_cluster(&self) -> Self {
+        Self {
+            is_on: self.is_on,
+            prefixes: self.prefixes.clone(),
+            kept_ms: self.kept_ms,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn check(&self) -> Result<(), String> {
+        match self.tree.is_consistent() {
+            true => Ok(()),
+            false => Err("the record's tree contradicts its size".into()),
+        }
+    }
+}
+
+/// What an apply notes beside its events.
+#[derive(Debug, Default)]
+pub(crate) struct Notes {
+    /// How many events there were before it, and the revision of the key space.
+    begun: (usize, u64),
+    /// Whether changes were recorded before it.
+    pub(crate) was_on: bool,
+    /// Nodes whose sessions ended.
+    pub(crate) ended: Vec<(NodeName, Cause)>,
+    /// The change that the last missing approval made.
+    pub(crate) made: Option<Change>,
+    /// Steps of operations that ended, and operations.
+    pub(crate) steps: Vec<Change>,
+}
+
+impl Notes {
+    /// How many events there were before the apply.
+    pub(crate) fn events_begun(&self) -> usize {
+        self.begun.0
+    }
+}
+
+impl State {
+    /// Whether changes are recorded.
+    #[must_use]
+    pub fn is_recorded(&self) -> bool {
+        self.record.is_on
+    }
+
+    /// The tree over the record's items.
+    #[must_use]
+    pub fn record_tree(&self) -> &Frontier {
+        &self.record.tree
+    }
+
+    pub(crate) fn turn_record(&mut self, is_on: bool) -> bool {
+        let before = self.record.is_on;
+        if before != is_on {
+            Arc::make_mut(&mut self.record).is_on = is_on;
+        }
+        before != is_on
+    }
+
+    /// The prefixes of keys whose changes are recorded.
+    pub fn recorded_keys(&self) -> impl Iterator<Item = &str> {
+        self.record.prefixes.iter().map(String::as_str)
+    }
+
+    /// How long items are kept, in milliseconds. `None`: for good.
+    #[must_use]
+    pub fn record_kept_ms(&self) -> Option<u64> {
+        self.record.kept_ms
+    }
+
+    pub(crate) fn keep_record(&mut self, kept_ms: Option<u64>) -> Result<bool, Rejection> {
+        if let Some(found) = kept_ms.filter(|kept| *kept < RECORD_KEPT_MS_MIN) {
+            return Err(Rejection::OutOfBounds {
+                what: "how long the record is kept".into(),
+                found: format!("{found} ms"),
+                allowed: "an hour at least, or for good".into(),
+            });
+        }
+        let before = self.record.kept_ms;
+        if before != kept_ms {
+            Arc::make_mut(&mut self.record).kept_ms = kept_ms;
+        }
+        Ok(before != kept_ms)
+    }
+
+    pub(crate) fn mark_keys(&mut self, prefix: &str, is_on: bool) -> Result<bool, Rejection> {
+        let prefixes = &mut Arc::make_mut(&mut self.record).prefixes;
+        if !is_on {
+            return Ok(prefixes.remove(prefix));
+        }
+        let out_of_bounds = |what: &str, found: usize, most: usize| Rejection::OutOfBounds {
+            what: what.to_owned(),
+            found: found.to_string(),
+            allowed: format!("up to {most}"),
+        };
+        if prefix.len() > NAME_BYTES_MAX {
+            let what = "the length of the prefix in bytes";
+            return Err(out_of_bounds(what, prefix.len(), NAME_BYTES_MAX));
+        }
+        if prefixes.len() >= PREFIXES_MAX && !prefixes.contains(prefix) {
+            let what = "the number of recorded prefixes";
+            return Err(out_of_bounds(what, prefixes.len() + 1, PREFIXES_MAX));
+        }
+        Ok(prefixes.insert(prefix.to_owned()))
+    }
+
+    /// What the record needs to know of the state before an apply.
+    pub(crate) fn begin_notes(&self, events: usize) -> Notes {
+        Notes {
+            begun: (events, self.kv.revision()),
+            was_on: self.record.is_on,
+            ended: Vec::new(),
+            made: None,
+            steps: Vec::new(),
+        }
+    }
+
+    /// The changes of keys that are recorded, since a revision of the key space.
+    fn changed_keys(&self, since: u64) -> Vec<Change> {
+        let prefixes = &self.record.prefixes;
+        if prefixes.is_empty() || self.kv.revision() == since {
+            return Vec::new();
+        }
+        let is_marked = |change: &&KvChange| {
+            let key = change.key().as_bytes();
+            let mut prefixes = prefixes.iter();
+            prefixes.any(|prefix| key.starts_with(prefix.as_bytes()))
+        };
+        let changed = self.kv.changes(since + 1).filter(is_marked);
+        let change = |change: &KvChange| Change::Key {
+            key: change.key().as_bytes().to_vec(),
+            is_deleted: matches!(change, KvChange::Delete { .. }),
+        };
+        changed.map(change).collect()
+    }
+
+    /// Records what an apply changed. `outcome` is `None` for a retry, which changes nothing itself.
+    pub(crate) fn record_changes(
+        &mut self,
+        cx: &mut Context<'_>,
+        envelope: &Envelope,
+        outcome: Option<&Outcome>,
+    ) {
+        if !cx.notes.was_on && !self.record.is_on {
+            return;
+        }
+        let (begun, keys_begun) = cx.notes.begun;
+        let (then, wall) = self.record.clock;
+        let is_old = wall.0 == 0 || self.cluster_time.ms_since(then) >= CLOCK_EVERY_MS;
+        if is_old && envelope.wall > WallTime::default() {
+            Arc::make_mut(&mut self.record).clock = (self.cluster_time, envelope.wall);
+        }
+        let mut changes = Vec::new();
+        let made = cx.notes.made.take();
+        changes.extend(made.or_else(|| outcome.and_then(|outcome| ordered(envelope, outcome))));
+        let ended = std::mem::take(&mut cx.notes.ended).into_iter();
+        changes.append(&mut cx.notes.steps);
+        changes.extend(ended.map(|(node, cause)| Change::SessionEnded { node, cause }));
+        let mut moves: Vec<Move> = cx.events[begun..].iter().filter_map(move_of).collect();
+        let mut keys = self.changed_keys(keys_begun);
+        let by = match changes.first().or(keys.first()) {
+            Some(Change::Ordered { .. } | Change::Key { .. }) => user_of(envelope),
+            // Nobody ordered the others: a session expired, say.
+            _ => servers(),
+        };
+        while !changes.is_empty() || !moves.is_empty() || !keys.is_empty() {
+            changes.extend(take_some(&mut keys, |change| match change {
+                Change::Key { key, .. } => key.len(),
+                _ => 0,
+            }));
+            let some = take_some(&mut moves, |found| found.group.as_str().len());
+            if !some.is_empty() {
+                changes.push(Change::Tenures(Moves::pack(some, self.revision)));
+            }
+            let changes = std::mem::take(&mut changes);
+            self.add_item(by.clone(), envelope.trace, changes, cx.events);
+        }
+    }
+
+    /// Records an entry that changes the servers, which it names in words.
+    pub fn record_members(
+        &mut self,
+        index: LogIndex,
+        term: Term,
+        members: String,
+        events: &mut Vec<Event>,
+    ) {
+        self.note_applied(index, term);
+        if self.record.is_on {
+            let changes = vec![Change::Members(members)];
+            self.add_item(servers(), TraceId::default(), changes, events);
+        }
+    }
+
+    /// The wall clock, reckoned from the last caller's.
+    fn wall_now(&self) -> WallTime {
+        let (then, wall) = self.record.clock;
+        match wall.0 {
+            0 => wall,
+            _ => WallTime(wall.0.saturating_add(self.cluster_time.ms_since(then))),
+        }
+    }
+
+    /// Adds what the entry that was applied last changed.
+    fn add_item(
+        &mut self,
+        by: Principal,
+        trace: TraceId,
+        changes: Vec<Change>,
+        events: &mut Vec<Event>,
+    ) {
+        let item = Item {
+            index: self.applied_index,
+            term: self.applied_term,
+            revision: self.revision,
+            at: self.wall_now(),
+            by,
+            trace,
+            changes,
+        };
+        let bytes = item.encode();
+        let tree = &mut Arc::make_mut(&mut self.record).tree;
+        let number = tree.size();
+        tree.add(hash_of(&bytes));
+        let item = bytes.into();
+        events.push(Event::Recorded { number, item });
+    }
+}
+
+/// Takes as much as fits into an item.
+fn take_some<T>(all: &mut Vec<T>, name_bytes: impl Fn(&T) -> usize) -> Vec<T> {
+    let mut bytes = 0;
+    let mut fits = |one: &T| {
+        bytes += name_bytes(one) + 16;
+        bytes <= NAME_BYTES_TOGETHER
+    };
+    let count = all.iter().take_while(|one| fits(one)).count().max(1);
+    let rest = all.split_off(count.min(all.len()));
+    std::mem::replace(all, rest)
+}
+
+/// Who decides what nobody ordered.
+fn servers() -> Principal {
+    Principal::new("quorate").expect("a constant, valid name")
+}
+
+/// A change that has its approvals.
+pub(crate) fn approved(
+    change: ChangeNumber,
+    waiting: &WaitingChange,
+    decision: &Decision,
+) -> Change {
+    let on = match &waiting.change {
+        AskedChange::Command(command) => command.governs(),
+        AskedChange::Members { .. } => None,
+    };
+    Change::Ordered {
+        what: waiting.change.describe(),
+        on: on.unwrap_or_default(),
+        approvals: Some(Approvals {
+            change,
+            asked_by: waiting.by.clone(),
+            approved_by: waiting.approved_by.iter().cloned().collect(),
+            overridden: match decision {
+                Decision::Override { reason } => Some(reason.trim().to_owned()),
+                Decision::Approve | Decision::Reject => None,
+            },
+        }),
+    }
+}
+
+/// The beginning or end of a tenure that an event tells of.
+fn move_of(event: &Event) -> Option<Move> {
+    let Event::Transition {
+        from,
+        to,
+        cause,
+        tenure,
+        ..
+    } = event
+    else {
+        return None;
+    };
+    let led = matches!(from, Phase::Active | Phase::Draining | Phase::Revoking);
+    let moved = match to {
+        Phase::Active if !led => Moved::Began {
+            token: tenure.token,
+        },
+        Phase::Vacant if led => Moved::Ended { cause: *cause },
+        _ => return None,
+    };
+    Some(Move {
+        group: tenure.key.group.clone(),
+        tenure: tenure.key.number,
+        node: tenure.node.clone(),
+        moved,
+    })
+}
+
+/// Who sent a command: in the key space a token may name the user.
+fn user_of(envelope: &Envelope) -> Principal {
+    let user = match &envelope.command {
+        Command::Kv { caller, .. } | Command::RevokeLease { caller, .. } => caller.as_ref(),
+        _ => None,
+    };
+    user.and_then(|caller| Principal::new(&caller.user).ok())
+        .unwrap_or_else(|| envelope.principal.clone())
+}
+
+/// What somebody ordered, or the servers decided.
+fn ordered(envelope: &Envelope, outcome: &Outcome) -> Option<Change> {
+    match &envelope.command {
+        Command::Elected { leader, votes } if outcome.is_ok() => {
+            return Some(Change::Elected {
+                leader: *leader,
+                votes: votes.clone(),
+            });
+        }
+        Command::MemberKeys { keys } if outcome.is_ok() => return Some(Change::Keys(keys.clone())),
+        _ => {}
+    }
+    if envelope.request == RequestKey::Internal {
+        return None;
+    }
+    // First, since writes of keys are not put into words.
+    let on = envelope.command.governs()?;
+    let what = match outcome {
+        Ok(_) => envelope.command.describe(),
+        Err(Rejection::NeedsApproval { change, .. }) => {
+            let what = envelope.command.describe();
+            format!("ask for approvals to {what} (change {change})")
+        }
+        Err(_) => return None,
+    };
+    Some(Change::Ordered {
+        what,
+        on,
+        approvals: None,
+    })
+}
+
+impl Command {
+    /// What it concerns, if somebody governs by it. Every variant is listed, so that a new one
+    /// cannot be forgotten.
+    fn governs(&self) -> Option<Vec<Subject>> {
+        let group = |name: &GroupName| Subject::Group(name.clone());
+        match self {
+            Self::CreateGroups { groups } => {
+                Some(groups.iter().map(|(name, _)| group(name)).collect())
+            }
+            Self::UpdateGroup { group: name, .. }
+            | Self::DeleteGroup { group: name, .. }
+            | Self::AbortTransfer { group: name } => Some(vec![group(name)]),
+            Self::Transfer {
+                group: name, to, ..
+            } => {
+                let to = to.iter().cloned().map(Subject::Node);
+                Some([group(name)].into_iter().chain(to).collect())
+            }
+            Self::AdmitNode { node, .. } => Some(vec![Subject::Node(node.clone())]),
+            Self::Access { change } => Some(change.users()),
+            Self::Auth { change, .. } => Some(change.users()),
+            Self::StartOperation { plan } => {
+                let on: BTreeSet<_> = plan.steps().map(|step| &step.on).collect();
+                let on = on.into_iter().map(|place| match place {
+                    StepPlace::Node(node) => Subject::Node(node.clone()),
+                    StepPlace::Leader(name) => group(name),
+                });
+                Some(on.collect())
+            }
+            Self::CreateShards { set, .. } => Some(vec![group(set)]),
+            Self::SteerShards { order } => Some(match order {
+                ShardOrder::Move { shard, from, to } => {
+                    let nodes = [from, to].into_iter().cloned().map(Subject::Node);
+                    [group(shard)].into_iter().chain(nodes).collect()
+                }
+                ShardOrder::Drain { node } | ShardOrder::Fill { node } => {
+                    vec![Subject::Node(node.clone())]
+                }
+                ShardOrder::Rebalance { set: name }
+                | ShardOrder::Delete { set: name }
+                | ShardOrder::Change { set: name, .. }
+                | ShardOrder::Split { shard: name }
+                | ShardOrder::Merge { shard: name } => vec![group(name)],
+            }),
+            Self::SteerOperation { .. }
+            | Self::RevokeSession { .. }
+            | Self::Rebalance { .. }
+            | Self::Alarm { .. }
+            | Self::AskForMembers { .. }
+            | Self::Decide { .. } => Some(Vec::new()),
+            Self::OpenSession { .. }
+            | Self::CloseSession { .. }
+            | Self::ExpireSessions { .. }
+            | Self::VacateTenures { .. }
+            | Self::Advance
+            | Self::Contend { .. }
+            | Self::Withdraw { .. }
+            | Self::Report { .. }
+            | Self::ReportFaulty { .. }
+            | Self::WithdrawReport { .. }
+            | Self::Kv { .. }
+            | Self::CompactKv { .. }
+            | Self::GrantLease { .. }
+            | Self::RevokeLease { .. }
+            | Self::MarkSilent { .. }
+            | Self::UnmarkSilent { .. }
+            | Self::RaiseFeatureLevel { .. }
+            | Self::MemberKeys { .. }
+            | Self::Elected { .. }
+            | Self::OfferSteps { .. }
+            | Self::ReportStep { .. }
+            | Self::HostShards { .. }
+            | Self::ShardMerged { .. } => None,
+        }
+    }
+}
+
+impl AccessChange {
+    /// The users that it concerns.
+    fn users(&self) -> Vec<Subject> {
+        match self {
+            Self::Grant { user, .. } | Self::Revoke { user, .. } => {
+                vec![Subject::User(user.to_string())]
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl AuthChange {
+    /// The users that it concerns.
+    fn users(&self) -> Vec<Subject> {
+        match self {
+            Self::AddUser { name, .. }
+            | Self::DeleteUser { name }
+            | Self::ChangePassword { name, .. }
+            | Self::GrantRole { user: name, .. }
+            | Self::RevokeRole { user: name, .. } => vec![Subject::User(name.clone())],
+            _ => Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Approximate encoded sizes of commands, for flow control and for the limit on specs.
+
+use quorate_types::{NAME_BYTES_MAX, OperationStep, Payload, StepResult};
+
+use crate::access::AccessChange;
+use crate::access::approvals::Decision;
+use crate::command::{Command, Envelope};
+use crate::kv::{Compare, CompareTarget, KeyRange, KeyValue, KvCaller, KvOp, KvOpReply};
+use crate::reply::Reply;
+use crate::sessions::spec::NodeSpec;
+
+/// Upper bound of the encoded size of a record's numbers and tags.
+const FIXED_BYTES: usize = 64;
+
+impl NodeSpec {
+    /// Its approximate encoded size in bytes.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        let labels = self.labels.iter();
+        let labels = labels.map(|(key, value)| key.len() + value.len() + 4);
+        FIXED_BYTES + self.name.as_str().len() + labels.sum::<usize>()
+    }
+}
+
+impl KvOp {
+    /// Its approximate encoded size in bytes.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        let range_bytes = |range: &KeyRange| range.key.len() + range.range_end.len() + 16;
+        match self {
+            KvOp::Range(range) => range_bytes(&range.range) + FIXED_BYTES,
+            KvOp::Put(put) => put.key.len() + put.value.len() + 32,
+            KvOp::DeleteRange(delete) => range_bytes(&delete.range),
+            KvOp::Txn(txn) => {
+                let compared = |compare: &Compare| {
+                    let value = match &compare.target {
+                        CompareTarget::Value(value) => value.len(),
+                        _ => 0,
+                    };
+                    range_bytes(&compare.range) + value + 16
+                };
+                let ops = txn.success.iter().chain(&txn.failure);
+                16 + txn.compare.iter().map(compared).sum::<usize>()
+                    + ops.map(KvOp::size_bytes).sum::<usize>()
+            }
+        }
+    }
+}
+
+impl KeyValue {
+    /// Its approximate encoded size in bytes.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        self.key.len() + self.value_len() + 32
+    }
+}
+
+impl KvOpReply {
+    /// Its approximate encoded size in bytes.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        let all = |kvs: &[KeyValue]| kvs.iter().map(KeyValue::size_bytes).sum::<usize>();
+        16 + match self {
+            KvOpReply::Range(range) => all(&range.kvs),
+            KvOpReply::Put { prev_kv } => prev_kv.as_ref().map_or(0, KeyValue::size_bytes),
+            KvOpReply::DeleteRange { prev_kvs, .. } => all(prev_kvs),
+            KvOpReply::Txn(txn) => txn.responses.iter().map(KvOpReply::size_bytes).sum(),
+        }
+    }
+}
+
+impl Reply {
+    /// Its approximate encoded size in bytes.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        match self {
+            Reply::Kv { reply, .. } => FIXED_BYTES + reply.size_bytes(),
+            // A refusal names a group and is short.
+            Reply::Partly { refused, .. } => FIXED_BYTES + refused.len() * 256,
+            _ => FIXED_BYTES,
+        }
+    }
+}
+
+fn caller_bytes(caller: Option<&KvCaller>) -> usize {
+    caller.map_or(0, |caller| caller.user.len() + 16)
+}
+
+impl Command {
+    /// Its approximate encoded size in bytes.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        match self {
+            Command::OpenSession { node, .. } => node.as_ref().map_or(0, NodeSpec::size_bytes),
+            Command::CreateGroups { groups } => groups
+                .iter()
+                .map(|(name, spec)| name.as_str().len() + spec.size_bytes())
+                .sum(),
+            Command::UpdateGroup { group, spec, .. } => group.as_str().len() + spec.size_bytes(),
+            Command::Contend { groups, .. } => groups
+                .iter()
+                .map(|(name, spec)| name.as_str().len() + spec.size_bytes())
+                .sum(),
+            Command::Withdraw { groups, .. } => {
+                groups.iter().map(|name| name.as_str().len() + 2).sum()
+            }
+            Command::Report { reports, .. } => reports
+                .iter()
+                .map(|(tenure, _)| tenure.group.as_str().len() + FIXED_BYTES)
+                .sum(),
+            Command::VacateTenures { tenures, .. } => tenures
+                .iter()
+                .map(|tenure| tenure.group.as_str().len() + FIXED_BYTES)
+                .sum(),
+            Command::ExpireSessions { sessions, .. } | Command::UnmarkSilent { sessions, .. } => {
+                sessions.len() * 20
+            }
+            Command::MarkSilent { marks, .. } => marks.len() * 30,
+            Command::DeleteGroup { group, .. } | Command::AbortTransfer { group } => {
+                group.as_str().len()
+            }
+            Command::Transfer { group, to, .. } => {
+                group.as_str().len() + to.as_ref().map_or(0, |node| node.as_str().len())
+            }
+            Command::AdmitNode { node, .. } => node.as_str().len(),
+            Command::Rebalance { prefix, .. } => prefix.len(),
+            Command::ReportFaulty { tenure, reason, .. } => {
+                tenure.group.as_str().len() + reason.len() + FIXED_BYTES
+            }
+            Command::WithdrawReport { tenure, .. } => tenure.group.as_str().len() + FIXED_BYTES,
+            Command::Kv { caller, op } => caller_bytes(caller.as_ref()) + op.size_bytes(),
+            Command::CompactKv { caller, .. }
+            | Command::GrantLease { caller, .. }
+            | Command::RevokeLease { caller, .. } => caller_bytes(caller.as_ref()),
+            Command::Alarm { .. } => 0,
+            Command::Auth { caller, change } => caller_bytes(caller.as_ref()) + change.size_bytes(),
+            Command::Access { change } => match change {
+                AccessChange::Grant { user, grant } | AccessChange::Revoke { user, grant } => {
+                    user.as_str().len() + grant.prefix.len()
+                }
+                AccessChange::Enable { token_key } => token_key.as_bytes().len(),
+                AccessChange::Disable
+                | AccessChange::Require { .. }
+                | AccessChange::Record { .. }
+                | AccessChange::KeepRecord { .. } => 0,
+                AccessChange::RecordKeys { prefix, .. } => prefix.len(),
+            },
+            Command::AskForMembers { what, change, .. } => what.len() + change.len(),
+            Command::StartOperation { plan } => {
+                let words = |step: &OperationStep| -> usize {
+                    let words = step.arguments.iter().map(|word| word.len() + 2);
+                    step.run.len() + words.sum::<usize>() + NAME_BYTES_MAX
+                };
+                plan.title.len() + plan.steps().map(words).sum::<usize>()
+            }
+            Command::SteerOperation { .. } => 0,
+            Command::OfferSteps {
+                node,
+                labels,
+                commands,
+                ..
+            } => {
+                let labels = labels.iter().map(|(name, value)| name.len() + value.len());
+                let commands = commands.iter().map(String::len);
+                node.as_str().len() + labels.sum::<usize>() + commands.sum::<usize>()
+            }
+            Command::ReportStep { result, .. } => match result {
+                StepResult::Done => 0,
+                StepResult::Failed(said) | StepResult::Running(said) => said.len(),
+            },
+            Command::CreateShards { set, spec, .. } => set.as_str().len() + spec.group.size_bytes(),
+            Command::SteerShards { .. } => 3 * NAME_BYTES_MAX,
+            Command::HostShards { set, loads, .. } => {
+                let loads = loads.iter().map(|(shard, _)| shard.as_str().len() + 6);
+                set.as_str().len() + loads.sum::<usize>()
+            }
+            Command::ShardMerged { shard, .. } => shard.as_str().len(),
+            Command::Decide { decision, .. } => match decision {
+                Decision::Override { reason } => reason.len(),
+                Decision::Approve | Decision::Reject => 0,
+            },
+            Command::MemberKeys { keys } => keys.len() * 40,
+            Command::Elected { votes, .. } => votes.len() * 72,
+            Command::CloseSession { .. }
+            | Command::RevokeSession { .. }
+            | Command::Advance
+            | Command::RaiseFeatureLevel { .. } => 0,
+        }
+    }
+}
+
+impl Payload for Envelope {
+    fn size_bytes(&self) -> usize {
+        2 * FIXED_BYTES + self.principal.as_str().len() + self.command.size_bytes()
+    }
+}

@@ -1,0 +1,293 @@
+//! A group's contribution to indexes and counters, and the one function that edits groups.
+//!
+//! All derived data are the sum of these footprints. An edit subtracts the old one and adds the new
+//! one; a check adds all of them up again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_types::{ClusterTime, GroupKey, NodeName, Phase, Position, SessionId};
+
+use crate::groups::group::{Group, GroupBody, PendingKind};
+use crate::groups::rare::RareMap;
+use crate::groups::set::GroupSet;
+use crate::state::{Derived, GroupId, Node, Seat, State};
+
+/// A group after a change, and its body before.
+pub(crate) struct Changed {
+    pub(crate) group: Arc<Group>,
+    pub(crate) old: Arc<GroupBody>,
+}
+
+#[derive(PartialEq)]
+struct Footprint<'a> {
+    phase: Phase,
+    held: Option<(SessionId, &'a NodeName)>,
+    weight: u64,
+    preparing: bool,
+    draining: bool,
+    spreading: bool,
+    successor: Option<(SessionId, &'a NodeName)>,
+    successor_prepares: bool,
+    asked: Option<&'a RareMap<SessionId, Option<Position>>>,
+    wanting: bool,
+    timer: Option<ClusterTime>,
+    preempting: bool,
+}
+
+impl<'a> Footprint<'a> {
+    fn of(group: &'a GroupBody) -> Self {
+        let tenure = group.tenure.as_ref();
+        let timer = match group.phase {
+            Phase::Vacant | Phase::Active => group.wake,
+            Phase::Polling | Phase::Preparing | Phase::Draining => tenure.and_then(|t| t.deadline),
+            Phase::Revoking => None,
+        };
+        let draining = group.phase == Phase::Draining;
+        Self {
+            phase: group.phase,
+            held: tenure.and_then(|t| t.holder.zip(t.node.as_ref())),
+            weight: u64::from(group.spec.weight),
+            preparing: group.phase == Phase::Preparing,
+            draining,
+            spreading: draining
+                && group
+                    .pending
+                    .as_ref()
+                    .is_some_and(|p| p.kind == PendingKind::Spread),
+            successor: tenure
+                .and_then(|t| t.successor.as_ref())
+                .map(|s| (s.session, &s.node)),
+            successor_prepares: group.is_prepared_for(),
+            asked: tenure.map(|t| &t.asked).filter(|asked| !asked.is_empty()),
+            wanting: match group.phase {
+                Phase::Vacant => !group.contenders.is_empty() && !group.unsettled,
+                Phase::Active => group.pending.is_some() || group.is_outranked(),
+                _ => false,
+            },
+            timer,
+            preempting: group.preempting,
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Sign {
+    Plus,
+    Minus,
+}
+
+fn bump(sign: Sign, counter: &mut u32) {
+    *counter = match sign {
+        Sign::Plus => *counter + 1,
+        Sign::Minus => counter
+            .checked_sub(1)
+            .expect("a counter holds what was added to it"),
+    };
+}
+
+fn bump_by(sign: Sign, counter: &mut u64, by: u64) {
+    *counter = match sign {
+        Sign::Plus => *counter + by,
+        Sign::Minus => counter
+            .checked_sub(by)
+            .expect("a sum holds what was added to it"),
+    };
+}
+
+/// Whether the node can take one more tenure, and whether it can prepare one more. A group without
+/// a precondition needs only the first.
+fn room(node: &Node) -> (bool, bool) {
+    (node.has_tenure_room(), node.has_preparing_room())
+}
+
+impl State {
+    /// Edits a group and updates indexes and counters.
+    pub(crate) fn edit<R>(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody) -> R) -> R {
+        let mut result = None;
+        self.change(id, |group| result = Some(change(group)));
+        result.expect("the change was made")
+    }
+
+    /// Changes a group, and updates indexes and counters. No other code changes a stored group.
+    /// Returns it, and what it was.
+    pub(crate) fn change(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody)) -> Changed {
+        let group = self.groups.get_mut(id).expect("an edited group exists");
+        let mut body = GroupBody::clone(&group.body);
+        change(&mut body);
+        let old = std::mem::replace(&mut Arc::make_mut(group).body, self.alike.share(body));
+        let group = Arc::clone(group);
+        let (before, after) = (Footprint::of(&old), Footprint::of(&group));
+        if before != after {
+            let full = self.full_nodes(&before);
+            self.count(id, &before, Sign::Minus);
+            self.count(id, &after, Sign::Plus);
+            // A full node has room again: look again at the groups that wait for it.
+            if full.into_iter().flatten().any(|(name, before)| {
+                self.nodes.get(name).is_some_and(|node| {
+                    let after = room(node);
+                    after.0 && !before.0 || after.1 && !before.1
+                })
+            }) {
+                self.sweep.start();
+            }
+        }
+        Changed { group, old }
+    }
+
+    pub(crate) fn file_group(&mut self, id: GroupId, key: GroupKey, body: Arc<GroupBody>) {
+        self.derived.names.insert(key.name.clone(), id);
+        self.count(id, &Footprint::of(&body), Sign::Plus);
+        self.groups.insert(id, Arc::new(Group { id, key, body }));
+    }
+
+    pub(crate) fn unfile_group(&mut self, id: GroupId) {
+        let group = self.groups.remove(id).expect("a removed group exists");
+        assert!(
+            group.contenders.is_empty(),
+            "group {:?} is removed under its contenders",
+            group.key
+        );
+        self.count(id, &Footprint::of(&group), Sign::Minus);
+        self.derived.names.remove(&group.key.name);
+    }
+
+    /// The nodes that carry this group and are full in some way.
+    fn full_nodes<'a>(&self, of: &Footprint<'a>) -> [Option<(&'a NodeName, (bool, bool))>; 2] {
+        [of.held, of.successor].map(|part| {
+            let (_, name) = part?;
+            let before = self.nodes.get(name).map(|node| room(node))?;
+            (before != (true, true)).then_some((name, before))
+        })
+    }
+
+    fn with_node(&mut self, name: &NodeName, change: impl FnOnce(&mut Node)) {
+        let node = self
+            .nodes
+            .get_mut(name)
+            .expect("a node that carries something exists");
+        change(Arc::make_mut(node));
+    }
+
+    fn seat(&mut self, session: SessionId, change: impl FnOnce(&mut Seat)) {
+        let seats = &mut self.derived.seats;
+        let is_used = |seat: &Seat| {
+            !(seat.held.is_empty() && seat.aside.is_empty() && seat.contending.is_empty())
+        };
+        if let Some(seat) = seats.get_mut(&session) {
+            change(seat);
+            if !is_used(seat) {
+                seats.remove(&session);
+            }
+            return;
+        }
+        let mut seat = Seat::default();
+        change(&mut seat);
+        if is_used(&seat) {
+            seats.insert(session, seat);
+        }
+    }
+
+    /// Records that a session contends for a group, or no longer does.
+    pub(crate) fn note_contending(&mut self, session: SessionId, id: GroupId, stands: bool) {
+        self.seat(session, |seat| {
+            if stands {
+                seat.contending.insert(id);
+            } else {
+                seat.contending.remove(id);
+            }
+        });
+    }
+
+    fn count(&mut self, id: GroupId, footprint: &Footprint<'_>, sign: Sign) {
+        let plus = sign == Sign::Plus;
+        if let Some((session, node)) = &footprint.held {
+            self.with_node(node, |node| {
+                bump(sign, &mut node.load.tenures);
+                bump_by(sign, &mut node.load.weight, footprint.weight);
+                if footprint.preparing {
+                    bump(sign, &mut node.load.preparing);
+                }
+                if footprint.draining {
+                    bump_by(sign, &mut node.load.outgoing_weight, footprint.weight);
+                }
+            });
+            self.seat(*session, |seat| {
+                if plus {
+                    seat.held.insert(id);
+                } else {
+                    seat.held.remove(id);
+                }
+            });
+        }
+        if let Some((_, node)) = &footprint.successor {
+            self.with_node(node, |node| {
+                bump(sign, &mut node.load.incoming);
+                bump_by(sign, &mut node.load.incoming_weight, footprint.weight);
+                if footprint.successor_prepares {
+                    bump(sign, &mut node.load.incoming_preparing);
+                }
+            });
+        }
+        let successor = footprint.successor.iter().map(|(session, _)| session);
+        for session in successor.chain(footprint.asked.into_iter().flat_map(|asked| asked.keys())) {
+            self.seat(*session, |seat| {
+                if plus {
+                    seat.aside.insert(id);
+                } else {
+                    seat.aside.remove(id);
+                }
+            });
+        }
+        let derived = &mut self.derived;
+        let phase = &mut derived.phases[footprint.phase as usize];
+        *phase = if plus { *phase + 1 } else { *phase - 1 };
+        let in_sets = [
+            (&mut derived.wanting, footprint.wanting),
+            (&mut derived.preempting, footprint.preempting),
+        ];
+        for (set, _) in in_sets.into_iter().filter(|(_, is_in)| *is_in) {
+            if plus {
+                set.insert(id);
+            } else {
+                set.remove(id);
+            }
+        }
+        if let Some(at) = footprint.timer {
+            if plus {
+                derived.timers.insert((at, id));
+            } else {
+                derived.timers.remove(&(at, id));
+            }
+        }
+        if footprint.spreading {
+            derived.spreading = if plus {
+                derived.spreading + 1
+            } else {
+                derived.spreading - 1
+            };
+        }
+    }
+
+    /// Rebuilds all derived data from the groups, whose references must have been checked.
+    pub(crate) fn rebuild(&mut self) {
+        self.derived = Derived::default();
+        self.dedup.rebuild();
+        let names: Vec<_> = self.nodes.keys().cloned().collect();
+        for name in &names {
+            self.with_node(name, |node| node.load = crate::state::Load::default());
+        }
+        let mut contending: BTreeMap<SessionId, GroupSet> = BTreeMap::new();
+        for group in self.groups.clone().iter() {
+            let id = group.id;
+            self.derived.names.insert(group.key.name.clone(), id);
+            for session in group.contenders.keys() {
+                contending.entry(*session).or_default().insert(id);
+            }
+            self.count(id, &Footprint::of(group), Sign::Plus);
+        }
+        for (session, groups) in contending {
+            self.seat(session, |seat| seat.contending = groups);
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! Handovers: choosing the successor, draining, calling off, and electing it on the release.
+
+use quorate_types::{Cause, DirectiveKind, Phase, SessionId};
+
+use crate::groups::elect::Bid;
+use crate::groups::group::{Criterion, Group, Pending, PendingKind, Successor};
+use crate::groups::lifecycle::Context;
+use crate::groups::rare::RareMap;
+use crate::state::{GroupId, State};
+
+/// Which pending changes of leader survive a handover that was called off.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Retry {
+    /// None.
+    Never,
+    /// A node's drain and a withdrawal. They are tried again after a pause.
+    Later,
+    /// These and an ordered transfer, tried again as soon as there is a possible successor.
+    WhenPossible,
+}
+
+/// Shortest pause before a failed handover is tried again, in milliseconds.
+const RETRY_MS_MIN: u64 = 1_000;
+
+impl State {
+    /// Settles an active group: starts its pending handover, or records who outranks the holder.
+    pub(crate) fn settle_active(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let now = self.cluster_time;
+        let group = self.by_id(id);
+        let Some(pending) = &group.pending else {
+            return self.settle_outranked(id);
+        };
+        if pending.not_before > now {
+            let wake = Some(pending.not_before);
+            return self.set_wake(id, wake);
+        }
+        let kind = pending.kind;
+        match self.choose(group, group.is_prepared_for(), group.holder()) {
+            Some((bid, _)) => self.start_drain(cx, id, Some(&bid), kind),
+            // A holder that withdrew stops even without a successor; others keep leading.
+            None if group.holder_withdraws() => self.start_drain(cx, id, None, kind),
+            None => {
+                let wake = self.cooldown_end(group);
+                self.set_wake(id, wake);
+            }
+        }
+    }
+
+    /// The best contender whose priority is above the holder's.
+    pub(crate) fn outranking(&self, group: &Group) -> Option<Bid> {
+        let holder = group.holder()?;
+        let priority = group.contenders.get(&holder).map(|c| c.priority)?;
+        if !group.contenders.values().any(|c| c.priority > priority) {
+            return None;
+        }
+        let mut bids = self.bids(group, group.is_prepared_for(), Some(holder));
+        bids.retain(|bid| bid.priority > priority);
+        crate::groups::elect::best(bids, &group.key.name).map(|(bid, _)| bid)
+    }
+
+    fn settle_outranked(&mut self, id: GroupId) {
+        let group = self.by_id(id);
+        let Some(priority) = group
+            .holder()
+            .and_then(|h| group.contenders.get(&h))
+            .map(|c| c.priority)
+        else {
+            return;
+        };
+        if !group.contenders.values().any(|c| c.priority > priority) {
+            return self.set_wake(id, None);
+        }
+        let now = self.cluster_time;
+        if self.outranking(group).is_none() {
+            let wake = self.cooldown_end(group);
+            self.set_wake(id, wake);
+        } else if group.calm_until > now {
+            let wake = Some(group.calm_until);
+            self.set_wake(id, wake);
+        } else if !group.preempting {
+            self.edit(id, |group| {
+                group.wake = None;
+                group.preempting = true;
+            });
+        }
+    }
+
+    pub(crate) fn start_drain(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        successor: Option<&Bid>,
+        kind: PendingKind,
+    ) {
+        let now = self.cluster_time;
+        let (tenure, key) = self.tenure_of(id);
+        let holder = tenure.holder.expect("an active tenure has a holder");
+        let from = tenure.node.clone();
+        let chosen = successor.map(|bid| Successor {
+            session: bid.session,
+            node: bid.node.clone(),
+            ready: None,
+        });
+        let deadline_ms = self.by_id(id).spec.handover_deadline_ms;
+        self.transition(cx, id, Phase::Draining, kind.cause(), |group| {
+            group.pending.get_or_insert(Box::new(Pending {
+                kind,
+                to: None,
+                from,
+                since: now,
+                not_before: now,
+            }));
+            let tenure = group.tenure_mut().expect("an active group has a tenure");
+            tenure.deadline = Some(now.plus_ms(deadline_ms));
+            tenure.successor = chosen.map(Box::new);
+        });
+        let kind = DirectiveKind::Drain {
+            deadline_ms,
+            successor: successor.map(|bid| bid.node.clone()),
+        };
+        self.direct(cx, holder, &key, kind);
+        if let Some(bid) = successor {
+            self.direct(cx, bid.session, &key, DirectiveKind::CatchUp);
+        }
+    }
+
+    /// Settles a draining group: replaces a successor that can no longer follow.
+    pub(crate) fn settle_draining(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let group = self.by_id(id);
+        let (tenure, key) = self.tenure_of(id);
+        let before = tenure.successor.as_ref().map(|s| s.session);
+        let can = |session: SessionId| {
+            group
+                .contenders
+                .get(&session)
+                .is_some_and(|contender| self.admit(group, session, contender).is_ok())
+        };
+        if before.is_some_and(can) {
+            return;
+        }
+        let next = self.choose(group, group.is_prepared_for(), group.holder());
+        match next {
+            Some((bid, _)) => {
+                self.replace_successor(
+                    cx,
+                    id,
+                    Some(Successor {
+                        session: bid.session,
+                        node: bid.node,
+                        ready: None,
+                    }),
+                );
+                self.direct(cx, bid.session, &key, DirectiveKind::CatchUp);
+            }
+            None if group.holder_withdraws() => self.replace_successor(cx, id, None),
+            None => self.stop_drain(cx, id, Cause::Aborted, Retry::WhenPossible),
+        }
+    }
+
+    /// Replaces the successor, and tells the old one.
+    pub(crate) fn replace_successor(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        next: Option<Successor>,
+    ) {
+        let (_, key) = self.tenure_of(id);
+        let before = self.edit(id, |group| {
+            let tenure = group.tenure_mut().expect("a draining group has a tenure");
+            std::mem::replace(&mut tenure.successor, next.map(Box::new))
+        });
+        if let Some(before) = before {
+            self.direct(cx, before.session, &key, DirectiveKind::StandBy);
+        }
+    }
+
+    /// Calls off a handover: the holder keeps leading under the same tenure.
+    pub(crate) fn stop_drain(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        cause: Cause,
+        retry: Retry,
+    ) {
+        let now = self.cluster_time;
+        let (tenure, key) = self.tenure_of(id);
+        let holder = tenure.holder.expect("a draining tenure has a holder");
+        let successor = tenure.successor.as_ref().map(|s| s.session);
+        let was_spread = self
+            .by_id(id)
+            .pending
+            .as_ref()
+            .is_some_and(|p| p.kind == PendingKind::Spread);
+        // It would be ordered again at once.
+        let merges = self.merges(id);
+        self.transition(cx, id, Phase::Active, cause, |group| {
+            let pause = group.spec.handover_deadline_ms.max(RETRY_MS_MIN);
+            // No voluntary handover right after a failed attempt, or leadership would oscillate.
+            let calm = now.plus_ms(group.spec.minimum_tenure_ms.max(pause));
+            group.calm_until = group.calm_until.max(calm);
+            let tenure = group.tenure_mut().expect("a draining group has a tenure");
+            tenure.deadline = None;
+            tenure.successor = None;
+            let is_kept = |kind| match kind {
+                PendingKind::NodeDrain | PendingKind::Withdrawal => retry != Retry::Never,
+                PendingKind::Transfer => {
+                    retry == Retry::WhenPossible || merges && retry == Retry::Later
+                }
+                PendingKind::Spread => false,
+            };
+            let pause = if retry == Retry::WhenPossible {
+                0
+            } else {
+                pause
+            };
+            match &mut group.pending {
+                Some(pending) if is_kept(pending.kind) => pending.not_before = now.plus_ms(pause),
+                pending => *pending = None,
+            }
+        });
+        self.direct(cx, holder, &key, DirectiveKind::Continue);
+        if let Some(successor) = successor {
+            self.direct(cx, successor, &key, DirectiveKind::StandBy);
+        }
+        if was_spread {
+            self.balance.trigger();
+        }
+        cx.dirty.insert(id);
+    }
+
+    /// Elects the successor after the release. False if it cannot lead, or must be polled.
+    pub(crate) fn grant_heir(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        heir: &Successor,
+    ) -> bool {
+        let group = self.by_id(id);
+        let Some(contender) = group.contenders.get(&heir.session) else {
+            return false;
+        };
+        let is_ready = heir
+            .ready
+            .is_some_and(|at| group.required.is_none_or(|required| at >= required));
+        if group.is_freshest() && group.required.is_none() && !is_ready {
+            return false; // The position that it must reach is unknown: poll.
+        }
+        let prepares = !is_ready && group.is_prepared_for();
+        let Ok(bid) = self.bid(group, heir.session, contender, prepares) else {
+            return false;
+        };
+        let to = if prepares {
+            Phase::Preparing
+        } else {
+            Phase::Active
+        };
+        self.grant(
+            cx,
+            id,
+            to,
+            Some((&bid, Criterion::Succession)),
+            RareMap::new(),
+        );
+        true
+    }
+}

@@ -1,0 +1,229 @@
+//! Each group's leader as a key: `/quorate/groups/<name>`. It can be read and watched like any key,
+//! but only the state machine writes it.
+//!
+//! The key exists as long as its group. Its value is JSON without line breaks and with a fixed
+//! order of fields, so that all replicas write the same bytes:
+//!
+//! ```json
+//! {"group":"orders/42","incarnation":7,"phase":"active","tenure":3,"token":41,"session":12,
+//!  "node":"node-a","endpoints":["10.0.0.1:6379"],"metadata":{"role":"primary"}}
+//! ```
+//!
+//! `incarnation` is the revision that created the group. Without an elected contender the value is
+//! shorter: it ends after `phase` while vacant, and after `token` while polling. The holder may
+//! lead only in the phases `active`, `draining` and `revoking`.
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use quorate_types::{GroupName, Revision};
+
+use crate::groups::alike::hash_of;
+use crate::groups::group::{Group, GroupBody, Tenure};
+use crate::groups::lifecycle::Context;
+use crate::kv::{KvStore, Value};
+use crate::state::State;
+
+/// Prefix of the groups' keys.
+pub const GROUP_KEYS_PREFIX: &str = "/quorate/groups/";
+
+fn push_text(json: &mut String, text: &str) {
+    json.push('"');
+    // Names hardly ever need it.
+    if !text.bytes().any(|b| matches!(b, b'"' | b'\\' | ..b' ')) {
+        json.push_str(text);
+        json.push('"');
+        return;
+    }
+    for c in text.chars() {
+        match c {
+            '"' | '\\' => json.extend(['\\', c]),
+            c if c < ' ' => {
+                write!(json, "\\u{:04x}", u32::from(c)).expect("writing to a string cannot fail");
+            }
+            c => json.push(c),
+        }
+    }
+    json.push('"');
+}
+
+fn push_number(json: &mut String, field: &str, number: u64) {
+    json.push_str(",\"");
+    json.push_str(field);
+    json.push_str("\":");
+    write!(json, "{number}").expect("writing to a string cannot fail");
+}
+
+/// What the value of a group's key begins with. The group's name follows.
+const BEGINNING: &str = "{\"group\":";
+
+/// The name of the group with this key.
+fn name_of(key: &[u8]) -> Option<&str> {
+    let name = key.strip_prefix(GROUP_KEYS_PREFIX.as_bytes())?;
+    std::str::from_utf8(name).ok()
+}
+
+/// The value of a group's key, which continues with `rest` after the group's name.
+pub(crate) fn value(key: &[u8], rest: &str) -> String {
+    let name = name_of(key).expect("only groups' keys have such values");
+    let mut json = String::with_capacity(BEGINNING.len() + name.len() + 2 + rest.len());
+    json.push_str(BEGINNING);
+    push_text(&mut json, name);
+    json.push_str(rest);
+    json
+}
+
+/// The length of [`value`].
+pub(crate) fn value_len(key: &[u8], rest: &str) -> usize {
+    let name = key.len() - GROUP_KEYS_PREFIX.len();
+    let escaped = key.iter().filter(|b| matches!(b, b'"' | b'\\')).count();
+    BEGINNING.len() + name + 2 + escaped + rest.len()
+}
+
+/// What follows the group's name in the value of its key. `None` if this is no such value.
+pub(crate) fn rest_of<'a>(key: &[u8], value: &'a [u8]) -> Option<&'a str> {
+    let mut rest = value.strip_prefix(BEGINNING.as_bytes())?;
+    rest = rest.strip_prefix(b"\"")?;
+    for byte in name_of(key)?.bytes() {
+        if matches!(byte, b'"' | b'\\') {
+            rest = rest.strip_prefix(b"\\")?;
+        }
+        rest = rest.strip_prefix(&[byte])?;
+    }
+    std::str::from_utf8(rest.strip_prefix(b"\"")?).ok()
+}
+
+/// What follows the group's name.
+fn describe(created: Revision, group: &GroupBody) -> Box<str> {
+    let mut json = String::new();
+    push_number(&mut json, "incarnation", created.0);
+    json.push_str(",\"phase\":\"");
+    json.push_str(group.phase.name());
+    json.push('"');
+    if let Some(tenure) = &group.tenure {
+        push_tenure(&mut json, tenure);
+    }
+    json.push('}');
+    json.into()
+}
+
+fn push_tenure(json: &mut String, tenure: &Tenure) {
+    push_number(json, "tenure", tenure.number.0);
+    push_number(json, "token", tenure.token.0);
+    let (Some(session), Some(node)) = (tenure.holder, &tenure.node) else {
+        return;
+    };
+    push_number(json, "session", session.0);
+    json.push_str(",\"node\":");
+    push_text(json, node.as_str());
+    json.push_str(",\"endpoints\":[");
+    for (at, endpoint) in tenure.configuration.endpoints.iter().enumerate() {
+        json.push_str(if at == 0 { "" } else { "," });
+        push_text(json, endpoint);
+    }
+    json.push_str("],\"metadata\":{");
+    for (at, (name, value)) in tenure.configuration.metadata.iter().enumerate() {
+        json.push_str(if at == 0 { "" } else { "," });
+        push_text(json, name);
+        json.push(':');
+        push_text(json, value);
+    }
+    json.push('}');
+}
+
+/// How many descriptions are remembered.
+const DESCRIBED: usize = 128;
+
+/// What follows the groups' names in the values of their keys. Groups that share a body share it.
+struct Descriptions<'a>(Vec<Option<Described<'a>>>);
+
+struct Described<'a> {
+    created: Revision,
+    group: &'a Arc<GroupBody>,
+    rest: Arc<Box<str>>,
+}
+
+impl<'a> Descriptions<'a> {
+    /// For so many groups.
+    fn new(groups: usize) -> Self {
+        let mut places = Vec::new();
+        places.resize_with(groups.clamp(1, DESCRIBED), || None);
+        Self(places)
+    }
+
+    fn of(&mut self, group: &'a Group) -> &Arc<Box<str>> {
+        let (created, body) = (group.key.created, &group.body);
+        let place = hash_of(body) % self.0.len();
+        // Compares all inputs of `describe`.
+        let known = self.0[place].take();
+        let known = known.filter(|it| it.created == created && it.group == body);
+        let known = known.unwrap_or_else(|| Described {
+            created,
+            group: body,
+            rest: Arc::new(describe(created, body)),
+        });
+        &self.0[place].insert(known).rest
+    }
+}
+
+/// Writes the keys of these groups, and deletes those of others.
+fn write(kv: &mut KvStore, groups: &[&Group], gone: &[GroupName]) {
+    let mut descriptions = Descriptions::new(groups.len());
+    let mut changes = Vec::with_capacity(gone.len() + groups.len());
+    changes.extend(gone.iter().map(|name| (name.as_str(), None)));
+    changes.extend(
+        groups
+            .iter()
+            .map(|group| (group.key.name.as_str(), Some(*group))),
+    );
+    kv.write_own_as(GROUP_KEYS_PREFIX, changes, |group| {
+        Value::of_group(Arc::clone(descriptions.of(group)))
+    });
+}
+
+impl State {
+    /// Writes the keys of all groups that changed, at one key-value revision.
+    pub(crate) fn write_group_keys(&mut self, cx: &mut Context<'_>) {
+        if cx.moved.is_empty() && cx.gone.is_empty() {
+            return;
+        }
+        // Most groups change more than once within an apply: one tenure ends, and the next begins.
+        // That makes two sorted runs, which the stable sort only has to merge.
+        cx.moved.sort();
+        cx.moved.dedup();
+        let mut groups = Vec::with_capacity(cx.moved.len());
+        let moved = cx.moved.drain(..);
+        groups.extend(moved.filter_map(|id| self.groups.get(id).map(Arc::as_ref)));
+        write(&mut self.kv, &groups, &cx.gone);
+        cx.gone.clear();
+    }
+
+    /// Writes all groups' keys again, after a restore.
+    pub(crate) fn write_all_group_keys(&mut self) {
+        let groups: Vec<&Group> = self.groups.iter().map(Arc::as_ref).collect();
+        write(&mut self.kv, &groups, &[]);
+    }
+
+    /// Whether the keys below [`GROUP_KEYS_PREFIX`] match the groups exactly.
+    pub(crate) fn check_group_keys(&self) -> Result<(), String> {
+        let mut keys = self.kv.starting_with(GROUP_KEYS_PREFIX.as_bytes());
+        let mut descriptions = Descriptions::new(self.group_count());
+        // Both are in the order of the names.
+        for group in self.groups() {
+            let name = group.key.name.as_str();
+            let kv = keys.next();
+            let is_right = kv.is_some_and(|kv| {
+                kv.key[GROUP_KEYS_PREFIX.len()..] == *name.as_bytes()
+                    && kv.rest_of_group() == Some(&***descriptions.of(group))
+                    && kv.lease == 0
+            });
+            if !is_right {
+                return Err(format!("the key of group {name:?} is {kv:?}"));
+            }
+        }
+        match keys.next() {
+            None => Ok(()),
+            Some(kv) => Err(format!("{:?} is the key of no group", kv.key)),
+        }
+    }
+}

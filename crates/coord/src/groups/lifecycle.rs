@@ -1,0 +1,578 @@
+//! The lifecycle of a tenure: the one function that changes a phase, the grant, the end, and
+//! settling a group.
+//!
+//! Every change of phase goes through [`State::transition`], which asserts that the contract's
+//! table lists it (protocol, section 4). Groups that may need an election are settled once, after
+//! the command has ended everything that it ends, so that no group is granted twice at one
+//! revision.
+
+use std::sync::Arc;
+
+use quorate_types::{
+    Cause, ClusterTime, DirectiveKind, FencingToken, GroupName, NodeName, Phase, Position,
+    Predecessor, SessionId, TenureId,
+};
+
+use crate::audit::Notes;
+use crate::event::{Event, SharedDirective};
+use crate::groups::contract;
+use crate::groups::depose::reports_to_keep;
+use crate::groups::elect::Bid;
+use crate::groups::footprint::Changed;
+use crate::groups::group::{
+    COOLDOWNS_MAX, Cooldown, Criterion, GroupBody, HISTORY_MAX, PastTenure, PendingKind, Tenure,
+};
+use crate::groups::rare::RareMap;
+use crate::groups::set::GroupSet;
+use crate::state::{GroupId, State};
+
+/// What one apply collects.
+pub(crate) struct Context<'a> {
+    /// Its events.
+    pub(crate) events: &'a mut Vec<Event>,
+    /// Whether client-visible state changed since the last revision.
+    pub(crate) changed: bool,
+    /// Groups to settle.
+    pub(crate) dirty: GroupSet,
+    /// Groups that got an heir, to be settled first.
+    pub(crate) heirs: Vec<GroupId>,
+    /// Groups whose keys are to be written.
+    pub(crate) moved: Vec<GroupId>,
+    /// Groups whose keys are to be deleted.
+    pub(crate) gone: Vec<GroupName>,
+    /// Whether operations changed, so that their next steps may begin.
+    pub(crate) drives: bool,
+    /// The kind of the last directive.
+    directed: Option<Arc<DirectiveKind>>,
+    /// For the record, beside the events.
+    pub(crate) notes: Notes,
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn new(events: &'a mut Vec<Event>) -> Self {
+        Self {
+            events,
+            changed: false,
+            dirty: GroupSet::default(),
+            heirs: Vec::new(),
+            moved: Vec::new(),
+            gone: Vec::new(),
+            drives: false,
+            directed: None,
+            notes: Notes::default(),
+        }
+    }
+
+    /// Shares the kind of the last directive, if this is the same.
+    fn share(&mut self, kind: DirectiveKind) -> Arc<DirectiveKind> {
+        let last = self.directed.take().filter(|last| **last == kind);
+        let shared = last.unwrap_or_else(|| Arc::new(kind));
+        Arc::clone(self.directed.insert(shared))
+    }
+
+    pub(crate) fn emit(&mut self, event: Event) {
+        self.changed = true;
+        self.events.push(event);
+    }
+}
+
+impl State {
+    /// Changes a group's phase. `change` updates the fields that depend on it.
+    ///
+    /// # Panics
+    /// When the contract does not list the transition, which is a bug.
+    pub(crate) fn transition(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        to: Phase,
+        cause: Cause,
+        change: impl FnOnce(&mut GroupBody),
+    ) -> Changed {
+        let changed = self.change(id, |group| {
+            let from = group.phase;
+            assert!(
+                contract::is_listed(from, to, cause),
+                "{from:?} -> {to:?} by {cause:?} is not in the contract"
+            );
+            group.phase = to;
+            group.unsettled = to == Phase::Vacant;
+            group.wake = None;
+            group.preempting = false;
+            change(group);
+        });
+        let Changed { group, old } = &changed;
+        let of = if to == Phase::Vacant {
+            old
+        } else {
+            &group.body
+        };
+        let tenure = of.tenure_of(&group.key);
+        cx.moved.push(id);
+        cx.emit(Event::Transition {
+            group: group.key.clone(),
+            from: old.phase,
+            to,
+            cause,
+            tenure: tenure.expect("a transition is about a tenure"),
+        });
+        changed
+    }
+
+    /// Sends a session a directive about a tenure, if the session still lives.
+    pub(crate) fn direct(
+        &mut self,
+        cx: &mut Context<'_>,
+        session: SessionId,
+        tenure: &TenureId,
+        kind: DirectiveKind,
+    ) {
+        let Some(found) = self.sessions.get_mut(&session) else {
+            return;
+        };
+        let found = Arc::make_mut(found);
+        found.directive_seq = found.directive_seq.next();
+        let directive = SharedDirective {
+            seq: found.directive_seq,
+            tenure: tenure.clone(),
+            kind: cx.share(kind),
+        };
+        cx.emit(Event::Directive {
+            session: found.key,
+            directive,
+        });
+    }
+
+    pub(crate) fn tenure_of(&self, id: GroupId) -> (&Tenure, TenureId) {
+        let group = self.by_id(id);
+        let tenure = group
+            .tenure
+            .as_ref()
+            .expect("the caller knows that the group has a tenure");
+        (tenure, group.key.tenure(tenure.number))
+    }
+
+    /// Begins a new tenure of a vacant group. If the policy polls, it has no holder yet.
+    pub(crate) fn grant(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        to: Phase,
+        winner: Option<(&Bid, Criterion)>,
+        asked: RareMap<SessionId, Option<Position>>,
+    ) {
+        let token = FencingToken(self.revision_next().0);
+        let now = self.cluster_time;
+
+        self.transition(cx, id, to, Cause::Elected, |group| {
+            assert!(
+                token > group.token_last,
+                "token {token} does not rise above {}",
+                group.token_last
+            );
+            let configuration = winner
+                .and_then(|(bid, _)| group.contenders.get(&bid.session))
+                .map(|contender| Arc::clone(&contender.configuration))
+                .unwrap_or_default();
+            let deadline = now.plus_ms(group.spec.prepare_deadline_ms);
+            group.number_last = group.number_last.next();
+            group.token_last = token;
+            group.tenure = Some(Arc::new(Tenure {
+                holder: winner.map(|(bid, _)| bid.session),
+                node: winner.map(|(bid, _)| bid.node.clone()),
+                configuration,
+                won_by: winner.map(|(_, criterion)| criterion),
+                deadline: (to != Phase::Active).then_some(deadline),
+                asked,
+                ..Tenure::new(group.number_last, token, now)
+            }));
+            if to == Phase::Active {
+                activate(group, now);
+            }
+        });
+        if to == Phase::Active {
+            self.direct_activate(cx, id);
+        } else if to == Phase::Preparing {
+            self.direct_prepare(cx, id);
+        }
+    }
+
+    /// Makes the elected contender the leader.
+    pub(crate) fn enter_active(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
+        let now = self.cluster_time;
+        self.transition(cx, id, Phase::Active, cause, |group| activate(group, now));
+        self.direct_activate(cx, id);
+    }
+
+    pub(crate) fn direct_activate(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let group = self.by_id(id);
+        let tenure = group.tenure.as_ref().expect("an active group has a tenure");
+        let holder = tenure.holder.expect("an active tenure has a holder");
+        let key = group.key.tenure(tenure.number);
+        let kind = DirectiveKind::Activate {
+            token: tenure.token,
+            predecessor: group.predecessor,
+        };
+        // Settling then looks for a drain of the new holder's node, and for higher priorities.
+        if group.pending.is_some() || group.is_outranked() {
+            cx.dirty.insert(id);
+        }
+        self.direct(cx, holder, &key, kind);
+    }
+
+    pub(crate) fn direct_prepare(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let now = self.cluster_time;
+        let predecessor = self.by_id(id).predecessor;
+        let (tenure, key) = self.tenure_of(id);
+        let holder = tenure.holder.expect("a preparing tenure has a holder");
+        let deadline_ms = tenure
+            .deadline
+            .expect("a preparing tenure has a deadline")
+            .ms_since(now);
+        let kind = DirectiveKind::Prepare {
+            token: tenure.token,
+            deadline_ms,
+            predecessor,
+        };
+        self.direct(cx, holder, &key, kind);
+    }
+
+    /// Ends the current tenure. The caller ensures that the contract allows it.
+    pub(crate) fn end_tenure(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        cause: Cause,
+        position: Option<Position>,
+    ) {
+        self.end_tenure_and(cx, id, cause, position, |_| ());
+    }
+
+    /// Ends the current tenure, and changes something else of the group at the same time.
+    pub(crate) fn end_tenure_and(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        cause: Cause,
+        position: Option<Position>,
+
+        change: impl FnOnce(&mut GroupBody),
+    ) {
+        let now = self.cluster_time;
+        let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
+            let tenure = group.tenure.take().expect("only a tenure can end");
+            record(group, &tenure, now, cause, position);
+            if tenure.activated_at.is_some() {
+                if cause == Cause::Released && position.is_some() {
+                    group.required = position;
+                }
+                let known = if cause == Cause::Released {
+                    position
+                } else {
+                    group.required
+                };
+                group.predecessor = Some(Predecessor {
+                    number: tenure.number,
+                    outcome: cause,
+                    position: known,
+                });
+                group.holder_last.clone_from(&tenure.node);
+                // A voluntary handover was about this tenure only. If kept, it would end the same
+                // node's next tenure while that prepares.
+                if group
+                    .pending
+                    .as_ref()
+                    .is_some_and(|p| p.kind == PendingKind::Spread)
+                {
+                    group.pending = None;
+                }
+            }
+            if let Some(node) = &tenure.node {
+                judge(group, node, &tenure, now, cause);
+            }
+            if cause == Cause::Released {
+                group.heir.clone_from(&tenure.successor);
+            } else {
+                group.heir = None;
+            }
+            change(group);
+        });
+        let tenure = ended.old.tenure.as_ref();
+        let tenure = tenure.expect("only a tenure can end");
+        let asked = tenure.asked.keys().copied();
+        let parts = tenure
+            .holder
+            .into_iter()
+            .chain(tenure.successor.iter().map(|s| s.session))
+            .chain(asked);
+        let key = ended.group.key.tenure(tenure.number);
+        for session in parts {
+            self.direct(cx, session, &key, DirectiveKind::Ended { cause });
+        }
+        if let Some(holder) = tenure.holder.filter(|_| ended.old.holder_withdraws()) {
+            self.drop_contender(id, holder);
+            self.edit(id, fulfil_withdrawal);
+        }
+        if ended.group.deleting {
+            self.remove_group(cx, id);
+            return;
+        }
+        cx.dirty.insert(id);
+        if ended.group.heir.is_some() {
+            cx.heirs.push(id);
+        }
+    }
+
+    /// Orders the holder to stop. The tenure ends once it has, or is waited out (protocol, section
+    /// 3).
+    pub(crate) fn revoke_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
+        let (tenure, key) = self.tenure_of(id);
+        let holder = tenure.holder.expect("a believed tenure has a holder");
+        let successor = tenure.successor.as_ref().map(|s| s.session);
+        self.transition(cx, id, Phase::Revoking, cause, |group| {
+            let tenure = group.tenure_mut().expect("the group has a tenure");
+            tenure.deadline = None;
+            tenure.successor = None;
+            tenure.revoked_for = Some(cause);
+            if cause != Cause::Deposed {
+                tenure.reports = RareMap::new();
+            }
+        });
+        self.direct(cx, holder, &key, DirectiveKind::Revoke);
+        if let Some(successor) = successor {
+            self.direct(cx, successor, &key, DirectiveKind::StandBy);
+        }
+    }
+
+    /// Elects, polls, hands over or waits, as the group requires. Grants at most once per revision.
+    pub(crate) fn settle(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let Some(group) = self.group_by(id) else {
+            return;
+        };
+        match group.phase {
+            Phase::Vacant => self.settle_vacant(cx, id),
+            Phase::Polling => self.settle_poll(cx, id, false),
+            Phase::Preparing => self.settle_preparing(cx, id),
+            Phase::Active => self.settle_active(cx, id),
+            Phase::Draining => self.settle_draining(cx, id),
+            Phase::Revoking => {}
+        }
+    }
+
+    fn settle_vacant(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let mut group = self.by_id(id);
+        let mut heir = None;
+        if group.heir.is_some() {
+            heir = self.edit(id, |group| group.heir.take());
+            group = self.by_id(id);
+        }
+        if self.cluster_time < self.granting_from {
+            // A holder from the history that a restore lost may still lead (protocol, section 7).
+            let wake = (!group.contenders.is_empty()).then_some(self.granting_from);
+            self.set_wake(id, wake);
+            return;
+        }
+        if group.token_last.0 >= self.revision_next().0 {
+            // A tenure was granted and ended within this revision. The next one needs a higher
+            // token, so it waits for the next entry.
+            let now = self.cluster_time;
+            self.set_wake(id, Some(now));
+            return;
+        }
+        if let Some(heir) = heir {
+            if self.grant_heir(cx, id, &heir) {
+                return;
+            }
+            group = self.by_id(id);
+        }
+        let elected = self.choose(group, group.spec.readiness, None);
+        match elected {
+            None => {
+                let wake = self.cooldown_end(group);
+                self.set_wake(id, wake);
+            }
+            Some(_) if group.is_freshest() => self.start_poll(cx, id),
+            Some((bid, criterion)) => {
+                let to = if group.spec.readiness {
+                    Phase::Preparing
+                } else {
+                    Phase::Active
+                };
+                self.grant(cx, id, to, Some((&bid, criterion)), RareMap::new());
+            }
+        }
+    }
+
+    /// A preparing contender is not believed yet, so an order to leave it applies at once, if
+    /// somebody else is eligible.
+    fn settle_preparing(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let group = self.by_id(id);
+        let is_left = group.pending.as_ref().is_some_and(|p| {
+            p.from.is_some() && p.from == group.tenure.as_ref().and_then(|t| t.node.clone())
+        });
+        // A tenure granted in this very apply stays: no group is granted twice at one revision.
+        if is_left
+            && group.token_last.0 < self.revision_next().0
+            && self
+                .choose(group, group.is_prepared_for(), group.holder())
+                .is_some_and(|(bid, _)| !bid.last)
+        {
+            self.end_tenure(cx, id, Cause::Ordered, None);
+        }
+    }
+
+    pub(crate) fn set_wake(&mut self, id: GroupId, wake: Option<ClusterTime>) {
+        let group = self.by_id(id);
+        if group.unsettled || group.wake != wake {
+            self.edit(id, |group| {
+                group.unsettled = false;
+                group.wake = wake;
+            });
+        }
+    }
+
+    /// Removes a contender that no longer takes part in the tenure.
+    pub(crate) fn drop_contender(&mut self, id: GroupId, session: SessionId) {
+        self.edit(id, |group| group.remove_contender(session));
+        self.note_contending(session, id, false);
+    }
+
+    pub(crate) fn remove_group(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let group = self.by_id(id);
+        let key = group.key.clone();
+        let contenders: Vec<_> = group.contenders.keys().copied().collect();
+        for session in contenders {
+            self.drop_contender(id, session);
+        }
+        self.unfile_group(id);
+        cx.dirty.remove(id);
+        cx.gone.push(key.name.clone());
+        cx.emit(Event::GroupDeleted { group: key });
+    }
+}
+
+/// Once the holder has withdrawn, the request is fulfilled, and does not count if the node contends
+/// again. An order that names the next leader stays.
+fn fulfil_withdrawal(group: &mut GroupBody) {
+    if let Some(pending) = &mut group.pending
+        && pending.kind == PendingKind::Withdrawal
+    {
+        if pending.to.is_some() {
+            pending.kind = PendingKind::Transfer;
+            pending.from = None;
+        } else {
+            group.pending = None;
+        }
+    }
+}
+
+pub(crate) fn activate(group: &mut GroupBody, now: ClusterTime) {
+    let calm = now.plus_ms(group.spec.minimum_tenure_ms);
+    group.calm_until = group.calm_until.max(calm);
+    group.holder_last = None;
+    let tenure = group.tenure_mut().expect("an activated group has a tenure");
+    tenure.activated_at = Some(now);
+    tenure.deadline = None;
+    tenure.asked = RareMap::new();
+    // An order to leave this very node stays; any other pending change is fulfilled. A voluntary
+    // one was about the last tenure. If kept, it would move the new one before its minimum tenure
+    // (guarantee 9).
+    let node = tenure.node.clone();
+    if group
+        .pending
+        .as_ref()
+        .is_some_and(|p| p.from != node || p.from.is_none() || p.kind == PendingKind::Spread)
+    {
+        group.pending = None;
+    }
+}
+
+fn record(
+    group: &mut GroupBody,
+    tenure: &Tenure,
+    now: ClusterTime,
+    cause: Cause,
+    position: Option<Position>,
+) {
+    let past = PastTenure {
+        number: tenure.number,
+        token: tenure.token,
+        holder: tenure.holder,
+        node: tenure.node.clone(),
+        granted_at: tenure.granted_at,
+        activated_at: tenure.activated_at,
+        ended_at: now,
+        cause,
+        revoked_for: tenure.revoked_for,
+        position,
+        reports: reports_to_keep(tenure),
+    };
+    let full = (group.history.len() + 1).saturating_sub(HISTORY_MAX);
+    let kept = group.history.iter().skip(full).cloned();
+    group.history = kept.chain([past]).collect();
+}
+
+/// Counts a tenure's end for or against its node. Each failure in a row doubles the cool-down.
+fn judge(group: &mut GroupBody, node: &NodeName, tenure: &Tenure, now: ClusterTime, cause: Cause) {
+    let is_prepared = tenure.activated_at.is_some();
+    let is_deposed = tenure.revoked_for == Some(Cause::Deposed);
+    // However long it was, a deposed tenure does not clear failures. Otherwise a faulty node of
+    // high priority would keep coming back.
+    let lasted = !is_deposed
+        && tenure
+            .activated_at
+            .is_some_and(|at| now.ms_since(at) >= group.spec.minimum_tenure_ms);
+    if lasted && group.cooldown(node).is_some() {
+        let others = group.cooldowns.iter().filter(|c| c.node != *node);
+        group.cooldowns = others.cloned().collect();
+    }
+    let failed = match cause {
+        Cause::Expired
+        | Cause::WaitedOut
+        | Cause::Failed
+        | Cause::Overdue
+        | Cause::SessionRevoked => true,
+        // An elected contender that releases before it was ready could not prepare.
+        Cause::Released => !is_prepared,
+        _ => false,
+    };
+    // A deposed node cools down even if nobody else is eligible, and however its tenure then ended.
+    // The exception: under the freshest policy it may hold acknowledged data that nobody else has.
+    // Then it is polled with the others.
+    let is_complete = group
+        .predecessor
+        .is_some_and(|p| p.outcome == Cause::Released && p.position.is_some());
+    let strict = !is_prepared || is_deposed && (is_complete || !group.is_freshest());
+    if failed || is_deposed {
+        strike(group, node, now, strict);
+    }
+}
+
+pub(crate) fn strike(group: &mut GroupBody, node: &NodeName, now: ClusterTime, strict: bool) {
+    let (base, bound) = (group.spec.cooldown_ms, group.spec.cooldown_max_ms);
+    let mut cooldowns = group.cooldowns.to_vec();
+    let at = cooldowns
+        .iter()
+        .position(|c| c.node == *node)
+        .unwrap_or_else(|| {
+            if cooldowns.len() == COOLDOWNS_MAX {
+                let oldest = (0..cooldowns.len())
+                    .min_by_key(|at| cooldowns[*at].until)
+                    .expect("the list is full");
+                cooldowns.remove(oldest);
+            }
+            cooldowns.push(Cooldown {
+                node: node.clone(),
+                failures: 0,
+                until: now,
+                strict,
+            });
+            cooldowns.len() - 1
+        });
+    let cooldown = &mut cooldowns[at];
+    let doubled = base.saturating_mul(1_u64 << cooldown.failures.min(40));
+    cooldown.failures = cooldown.failures.saturating_add(1);
+    cooldown.until = now.plus_ms(doubled.min(bound));
+    cooldown.strict = strict;
+    group.cooldowns = cooldowns.into();
+}

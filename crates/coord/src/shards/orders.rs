@@ -1,0 +1,345 @@
+//! What operators order about shards: creating, changing, moving, splitting and merging them.
+
+use std::sync::Arc;
+
+use quorate_types::{
+    ElectionPolicy, GroupName, NAME_BYTES_MAX, NodeName, Phase, SLOTS, SessionKey, ShardOrder,
+    ShardSpec, Slots,
+};
+
+use crate::command::validate::within;
+use crate::groups::lifecycle::Context;
+use crate::reply::{Outcome, Rejection};
+use crate::shards::{REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardSet, cannot};
+use crate::state::{GroupId, State};
+
+fn check_spec(spec: &ShardSpec) -> Result<(), Rejection> {
+    within("the number of replicas", spec.replicas, 1, REPLICAS_MAX)?;
+    if let ElectionPolicy::Freshest {
+        answers_min: Some(answers),
+    } = spec.group.policy
+    {
+        within(
+            "the number of answers before an election",
+            answers,
+            1,
+            spec.replicas,
+        )?;
+    }
+    within(
+        "how many replicas a node loads at once",
+        spec.loads_max,
+        1,
+        SHARDS_MAX,
+    )?;
+    within(
+        "how long a node may be away in milliseconds",
+        spec.away_max_ms,
+        1,
+        u64::from(u32::MAX),
+    )
+}
+
+impl State {
+    pub(crate) fn create_shards(
+        &mut self,
+        cx: &mut Context<'_>,
+        set: &GroupName,
+        count: u32,
+        spec: &ShardSpec,
+    ) -> Outcome {
+        within("the number of shards", count, 1, SHARDS_MAX)?;
+        within(
+            "the length of the set's name in bytes",
+            set.as_str().len(),
+            1,
+            NAME_BYTES_MAX - 8,
+        )?;
+        check_spec(spec)?;
+        // If the set exists, so does its first group, and this is refused.
+        let names: Vec<_> = (0..count).map(|number| shard_name(set, number)).collect();
+        let groups = names.iter().map(|name| (name.clone(), spec.group.clone()));
+        self.create_groups(cx, &groups.collect::<Vec<_>>())?;
+        let filed = ShardSet {
+            spec: spec.clone(),
+            last: count - 1,
+            plan_at: Some(self.cluster_time),
+            is_restored: false,
+        };
+        Arc::make_mut(&mut self.shards)
+            .sets
+            .insert(set.clone(), filed);
+        for (number, name) in (0..).zip(&names) {
+            let shard = Shard {
+                set: set.clone(),
+                slots: Slots {
+                    from: SLOTS * number / count,
+                    to: SLOTS * (number + 1) / count,
+                },
+                replicas: Vec::new(),
+                load: 1,
+                split_from: None,
+                merges_into: None,
+                changed: self.revision_next(),
+            };
+            let id = self.derived.names.get(name).copied();
+            self.file_shard(id.expect("its group was created just above"), shard);
+        }
+        Self::done()
+    }
+
+    pub(crate) fn steer_shards(&mut self, cx: &mut Context<'_>, order: &ShardOrder) -> Outcome {
+        match order {
+            ShardOrder::Change { set, spec } => self.change_shards(cx, set, spec)?,
+            ShardOrder::Rebalance { set } => {
+                let sets = &mut Arc::make_mut(&mut self.shards).sets;
+                let found = sets.get_mut(set);
+                let found = found.ok_or_else(|| Rejection::UnknownShards { set: set.clone() })?;
+                if std::mem::take(&mut found.is_restored) {
+                    for id in self.shards_of(set) {
+                        self.edit_shard(cx, id, |_| ());
+                    }
+                }
+                self.plan_shards(cx, set, true);
+            }
+            ShardOrder::Drain { node } => self.drain_host(cx, node, true)?,
+            ShardOrder::Fill { node } => self.drain_host(cx, node, false)?,
+            ShardOrder::Move { shard, from, to } => self.move_replica(cx, shard, from, to)?,
+            ShardOrder::Split { shard } => self.split_shard(cx, shard)?,
+            ShardOrder::Merge { shard } => self.merge_shard(cx, shard)?,
+            ShardOrder::Delete { set } => {
+                if !self.shards.sets.contains_key(set) {
+                    return Err(Rejection::UnknownShards { set: set.clone() });
+                }
+                for id in self.shards_of(set) {
+                    self.end_shard(cx, id);
+                }
+                let store = Arc::make_mut(&mut self.shards);
+                store.sets.remove(set);
+                // Nodes that are here will host a new set of this name.
+                store.forget_hosts();
+            }
+        }
+        cx.changed = true;
+        Self::done()
+    }
+
+    fn shards_of(&self, set: &GroupName) -> Vec<GroupId> {
+        let shards = self.shards.shards.iter().filter(|(_, it)| it.set == *set);
+        shards.map(|(id, _)| *id).collect()
+    }
+
+    /// Deletes a shard with its group.
+    fn end_shard(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        self.unfile_shard(id);
+        let name = self.by_id(id).key.name.clone();
+        let deleted = self.delete_group(cx, &name, None);
+        deleted.expect("a shard's group is there, and deleted only here");
+    }
+
+    fn drain_host(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: &NodeName,
+        is_drained: bool,
+    ) -> Result<(), Rejection> {
+        let store = Arc::make_mut(&mut self.shards);
+        let host = store.hosts.get_mut(node);
+        let host = host.ok_or_else(|| Rejection::UnknownNode { node: node.clone() })?;
+        Arc::make_mut(host).is_drained = is_drained;
+        for set in host.sets.clone() {
+            if self.shards.sets.contains_key(&set) {
+                self.plan_shards(cx, &set, false);
+            }
+        }
+        Ok(())
+    }
+
+    fn change_shards(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: &GroupName,
+        spec: &ShardSpec,
+    ) -> Result<(), Rejection> {
+        let set = self.shards.sets.get(name);
+        let set = set.ok_or_else(|| Rejection::UnknownShards { set: name.clone() })?;
+        check_spec(spec)?;
+        if set.spec.group != spec.group {
+            for id in self.shards_of(name) {
+                let shard = self.by_id(id).key.name.clone();
+                self.update_group(cx, &shard, &spec.group, None)?;
+            }
+        }
+        let sets = &mut Arc::make_mut(&mut self.shards).sets;
+        sets.get_mut(name).expect("it was found above").spec = spec.clone();
+        self.plan_shards(cx, name, false);
+        Ok(())
+    }
+
+    /// A shard that neither moves nor merges.
+    fn find_settled(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
+        let (id, shard) = self.find_shard(name)?;
+        let is_target = |it: &GroupId| {
+            let other = &self.shards.shards[it];
+            let names = [&other.merges_into, &other.split_from];
+            names.into_iter().flatten().any(|found| found == name)
+        };
+        if shard.is_moving() || self.shards.moving.iter().any(is_target) {
+            return Err(cannot(
+                name,
+                "it is being moved or merged; try again when it is settled",
+            ));
+        }
+        Ok((id, Arc::clone(shard)))
+    }
+
+    fn move_replica(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: &GroupName,
+        from: &NodeName,
+        to: &NodeName,
+    ) -> Result<(), Rejection> {
+        let (id, shard) = self.find_settled(name)?;
+        let hosts = |node: &NodeName| shard.replicas.iter().any(|it| it.node == *node);
+        if !hosts(from) || hosts(to) {
+            let (wrong, is) = if hosts(to) {
+                (to, "hosts it already")
+            } else {
+                (from, "does not host it")
+            };
+            return Err(cannot(name, format!("node {wrong:?} {is}")));
+        }
+        let host = self
+            .shards
+            .hosts
+            .get(to)
+            .filter(|host| host.sets.contains(&shard.set));
+        let host =
+            host.ok_or_else(|| cannot(name, format!("node {to:?} hosts no shards of its set")))?;
+        if host.is_drained || host.away_since.is_some() {
+            let is = if host.is_drained { "drained" } else { "away" };
+            return Err(cannot(name, format!("node {to:?} is {is}")));
+        }
+        let spec = &self.shards.sets[&shard.set].spec;
+        if let Some(label) = &spec.spread {
+            let value = |node: &NodeName| self.shards.hosts.get(node)?.labels.get(label);
+            let mut others = shard.replicas.iter().filter(|it| it.node != *from);
+            if others.any(|it| value(&it.node) == host.labels.get(label)) {
+                let value = host.labels.get(label).map_or("", String::as_str);
+                return Err(cannot(
+                    name,
+                    format!("it has a replica with {label}={value} already"),
+                ));
+            }
+        }
+        self.edit_shard(cx, id, |shard| {
+            for replica in shard.replicas.iter_mut().filter(|it| it.node == *from) {
+                replica.phase = ReplicaPhase::Surplus;
+            }
+            shard.replicas.push(Replica {
+                node: to.clone(),
+                phase: ReplicaPhase::Planned,
+            });
+        });
+        Ok(())
+    }
+
+    fn split_shard(&mut self, cx: &mut Context<'_>, name: &GroupName) -> Result<(), Rejection> {
+        let (id, shard) = self.find_settled(name)?;
+        let set = &self.shards.sets[&shard.set];
+        let in_set = self.shards.shards.values().filter(|it| it.set == shard.set);
+        within(
+            "the number of shards",
+            in_set.count() + 1,
+            1,
+            SHARDS_MAX as usize,
+        )?;
+        let middle = (shard.slots.from + shard.slots.to) / 2;
+        if middle == shard.slots.from {
+            return Err(cannot(name, "it has a single slot"));
+        }
+        let number = set.last + 1;
+        let upper = shard_name(&shard.set, number);
+        self.create_groups(cx, &[(upper, set.spec.group.clone())])?;
+        let since = self.cluster_time;
+        let mut new = Shard {
+            slots: Slots {
+                from: middle,
+                to: shard.slots.to,
+            },
+            split_from: Some(name.clone()),
+            load: (shard.load / 2).max(1),
+            changed: self.revision_next(),
+            ..shard.as_ref().clone()
+        };
+        for replica in &mut new.replicas {
+            replica.phase = ReplicaPhase::Loading { since };
+        }
+        self.file_shard(self.group_last, new);
+        self.edit_shard(cx, id, |shard| {
+            shard.slots.to = middle;
+            shard.load = (shard.load / 2).max(1);
+        });
+        let sets = &mut Arc::make_mut(&mut self.shards).sets;
+        sets.get_mut(&shard.set).expect("a shard's set exists").last = number;
+        Ok(())
+    }
+
+    fn merge_shard(&mut self, cx: &mut Context<'_>, name: &GroupName) -> Result<(), Rejection> {
+        let (_, lower) = self.find_settled(name)?;
+        let next = self
+            .shards()
+            .find(|(_, it)| it.set == lower.set && it.slots.from == lower.slots.to);
+        let next = next.map(|(next, _)| next.clone());
+        let next = next.ok_or_else(|| cannot(name, "no shard has the slots after its own"))?;
+        let (id, _) = self.find_settled(&next)?;
+        self.edit_shard(cx, id, |upper| {
+            upper.merges_into = Some(name.clone());
+            for replica in &mut upper.replicas {
+                if !lower.replicas.iter().any(|it| it.node == replica.node) {
+                    replica.phase = ReplicaPhase::Surplus;
+                }
+            }
+            for wanted in &lower.replicas {
+                if !upper.replicas.iter().any(|it| it.node == wanted.node) {
+                    upper.replicas.push(Replica {
+                        node: wanted.node.clone(),
+                        phase: ReplicaPhase::Planned,
+                    });
+                }
+            }
+        });
+        Ok(())
+    }
+
+    /// Ends a shard that merges into another, after the node that leads both has moved its data.
+    pub(crate) fn merged_shard(
+        &mut self,
+        cx: &mut Context<'_>,
+        key: SessionKey,
+        name: &GroupName,
+    ) -> Outcome {
+        self.unrevoked(key)?;
+        let (upper, shard) = self.find_shard(name)?;
+        let lower = shard.merges_into.clone();
+        let lower = lower.ok_or_else(|| cannot(name, "it does not merge"))?;
+        let (lower, slots) = (self.find_shard(&lower)?.0, shard.slots);
+        let leads = |id| {
+            let group = self.by_id(id);
+            group.phase == Phase::Active && group.holder() == Some(key.id)
+        };
+        if !leads(upper) || !leads(lower) {
+            return Err(cannot(name, "the session does not lead both shards"));
+        }
+        self.end_shard(cx, upper);
+        self.edit_shard(cx, lower, |shard| shard.slots.to = slots.to);
+        // Its leadership may move again.
+        cx.dirty.insert(lower);
+        Self::done()
+    }
+}
+
+fn shard_name(set: &GroupName, number: u32) -> GroupName {
+    GroupName::new(&format!("{set}/{number:04}")).expect("the set's name leaves room for it")
+}

@@ -1,0 +1,163 @@
+//! What operators are shown: the state of all shards, and what an order would change.
+
+use std::collections::BTreeSet;
+
+use quorate_types::{GroupName, NodeName, Phase, ReplicaStatus, ShardMove, ShardOrder};
+
+use crate::groups::lifecycle::Context;
+use crate::reply::Rejection;
+use crate::shards::{Replica, ReplicaPhase, Shard};
+use crate::state::State;
+
+/// What an order about shards would do.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ShardPreview {
+    /// The replicas that it would move.
+    pub moves: Vec<ShardMove>,
+    /// What else would come of it, for people.
+    pub effect: Option<String>,
+}
+
+impl State {
+    /// How a shard's replica stands, for people.
+    #[must_use]
+    pub fn replica_status(&self, shard: &GroupName, replica: &Replica) -> ReplicaStatus {
+        let Some(id) = self.derived.names.get(shard) else {
+            return ReplicaStatus::Away;
+        };
+        let group = self.by_id(*id);
+        let leads = matches!(group.phase, Phase::Active | Phase::Draining);
+        let tenure = group.tenure.as_ref().filter(|_| leads);
+        if tenure.and_then(|tenure| tenure.node.as_ref()) == Some(&replica.node) {
+            return ReplicaStatus::Leads;
+        }
+        match replica.phase {
+            ReplicaPhase::Surplus | ReplicaPhase::Leaving => ReplicaStatus::Leaving,
+            ReplicaPhase::Planned => ReplicaStatus::Planned,
+            _ if self.is_away(&replica.node) => ReplicaStatus::Away,
+            _ if self.is_replica_ready(*id, &replica.node) => ReplicaStatus::Ready,
+            _ => ReplicaStatus::Loading,
+        }
+    }
+
+    fn is_away(&self, node: &NodeName) -> bool {
+        self.node(node).is_none_or(|node| node.session.is_none())
+    }
+
+    /// What a shard waits for, for people.
+    #[must_use]
+    pub fn shard_waits_for(&self, name: &GroupName, shard: &Shard) -> Option<String> {
+        let moves = shard.replicas.iter().find_map(|it| self.move_waits_for(it));
+        let stays = || shard.replicas.iter().find_map(|it| self.stays_because(it));
+        let merges = || {
+            let into = shard.merges_into.as_ref()?;
+            Some(format!("its leader moves the data to {into:?}"))
+        };
+        let why = moves
+            .or_else(|| self.lacks_replicas(shard))
+            .or_else(stays)
+            .or_else(merges);
+        let mut replicas = shard.replicas.iter();
+        let is_led = replicas.any(|it| self.replica_status(name, it) == ReplicaStatus::Leads);
+        match (is_led, why) {
+            (true, why) => why,
+            (false, Some(why)) => Some(format!("nobody leads it; {why}")),
+            (false, None) => Some("nobody leads it".to_owned()),
+        }
+    }
+
+    fn move_waits_for(&self, replica: &Replica) -> Option<String> {
+        let node = &replica.node;
+        Some(match replica.phase {
+            _ if self.is_away(node) => format!("node {node:?} is away"),
+            ReplicaPhase::Loading { since } => {
+                let seconds = self.cluster_time.ms_since(since) / 1_000;
+                format!("node {node:?} loads it, for {seconds} s so far")
+            }
+            ReplicaPhase::Planned => format!("node {node:?} loads others first"),
+            ReplicaPhase::Leaving => format!("node {node:?} hands it over"),
+            ReplicaPhase::Hosted | ReplicaPhase::Surplus => return None,
+        })
+    }
+
+    fn lacks_replicas(&self, shard: &Shard) -> Option<String> {
+        let spec = &self.shards.sets[&shard.set].spec;
+        let (has, asked) = (shard.wanted().count(), spec.replicas as usize);
+        let with = spec.spread.as_ref();
+        let with = with.map_or_else(String::new, |label| format!(" with another {label:?}"));
+        (has < asked)
+            .then(|| format!("it has {has} of {asked} replicas: no other node{with} can host one"))
+    }
+
+    /// Why a node keeps a replica that it is to give up.
+    fn stays_because(&self, replica: &Replica) -> Option<String> {
+        let node = &replica.node;
+        if replica.phase == ReplicaPhase::Surplus {
+            return Some(format!(
+                "node {node:?} keeps it until enough others can lead"
+            ));
+        }
+        let is_drained = self.shards.hosts.get(node).is_some_and(|it| it.is_drained);
+        is_drained.then(|| format!("no other node can host it instead of {node:?}"))
+    }
+
+    /// What an order would do.
+    ///
+    /// # Errors
+    /// Those of the order.
+    pub fn preview_shards(&self, order: &ShardOrder) -> Result<ShardPreview, Rejection> {
+        let mut twin = self.clone();
+        let mut events = Vec::new();
+        twin.steer_shards(&mut Context::new(&mut events), order)?;
+        let mut moves = Vec::new();
+        for (id, after) in &twin.shards.shards {
+            let Some(before) = self.shards.shards.get(id).filter(|it| *it != after) else {
+                continue;
+            };
+            let nodes = |shard: &Shard| shard.wanted().cloned().collect::<BTreeSet<_>>();
+            let (old, new) = (nodes(before), nodes(after));
+            let (mut from, mut to) = (old.difference(&new), new.difference(&old));
+            loop {
+                let (from, to) = (from.next().cloned(), to.next().cloned());
+                if from.is_none() && to.is_none() {
+                    break;
+                }
+                let shard = self.by_id(*id).key.name.clone();
+                moves.push(ShardMove { shard, from, to });
+            }
+        }
+        let effect = self.effect(&twin, order);
+        Ok(ShardPreview { moves, effect })
+    }
+
+    fn effect(&self, twin: &Self, order: &ShardOrder) -> Option<String> {
+        match order {
+            ShardOrder::Drain { node } => {
+                let stays = |(_, shard): &(&GroupName, &Shard)| shard.wanted().any(|it| it == node);
+                match twin.shards().filter(stays).count() {
+                    0 => None,
+                    stay => Some(format!(
+                        "{stay} replicas stay on {node}: no other node can host them"
+                    )),
+                }
+            }
+            ShardOrder::Split { shard } => {
+                let mut all = twin.shards();
+                let (new, found) = all.find(|(_, it)| it.split_from.as_ref() == Some(shard))?;
+                Some(format!("{new} gets the slots {}", found.slots))
+            }
+            ShardOrder::Merge { shard } => {
+                let mut all = twin.shards();
+                let (ends, _) = all.find(|(_, it)| it.merges_into.as_ref() == Some(shard))?;
+                Some(format!("{ends} ends once {shard} has its data"))
+            }
+            ShardOrder::Delete { set } => {
+                let count = self.shards().filter(|(_, shard)| shard.set == *set).count();
+                Some(format!(
+                    "{count} shards end, and their nodes forget the data"
+                ))
+            }
+            _ => None,
+        }
+    }
+}
