@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::approvals::ApprovalStore;
 use crate::access::permissions::Needs;
 use crate::command::{Command, Envelope, RequestKey};
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
 use crate::kv::{AuthChange, AuthError, AuthStore, KvCaller, KvError, ROOT, Secret};
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
@@ -100,8 +100,8 @@ pub(crate) struct AccessStore {
     /// Whether the key space's authentication was off before.
     turned_auth_on: bool,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    pub(crate) grants: OrdMap<String, BTreeSet<AccessGrant>>,
-    pub(crate) approvals: Arc<ApprovalStore>,
+    grants: OrdMap<String, BTreeSet<AccessGrant>>,
+    approvals: Arc<ApprovalStore>,
 }
 
 impl AccessStore {

@@ -1,11 +1,11 @@
 //! Applies one entry: deadlines first, then the command. Each has a revision if it changed
 //! anything.
 
-use quorate_types::{Action, LogIndex, Term};
+use quorate_types::{Action, LogIndex, Revision, Term};
 
 use crate::command::{Command, Envelope};
+use crate::context::Context;
 use crate::event::Event;
-use crate::groups::lifecycle::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::dedup::Recall;
 use crate::state::State;
@@ -103,31 +103,18 @@ impl State {
         self.settle_all(cx);
         // Before the next command, so that a transaction sees who leads when it is applied; after
         // the keys that ended sessions lost.
-        self.write_group_keys(cx);
-        // Changes at the next revision differ from these.
-        self.alike.forget();
+        self.finish_groups(cx);
         if cx.changed {
             self.revision = self.revision.next();
             cx.changed = false;
         }
     }
 
-    fn settle_all(&mut self, cx: &mut Context<'_>) {
-        // Successors first: other groups must not take the places reserved for them.
-        let mut heirs = std::mem::take(&mut cx.heirs);
-        heirs.sort_unstable();
-        heirs.dedup();
-        heirs.retain(|id| {
-            let group = self.group_by(*id);
-            cx.dirty.contains(*id) && group.is_some_and(|group| group.heir.is_some())
-        });
-        for id in heirs {
-            cx.dirty.remove(id);
-            self.settle(cx, id);
-        }
-        while let Some(id) = cx.dirty.pop_first() {
-            self.settle(cx, id);
-        }
+    /// The reply of a command that took effect or had nothing to change; `apply` sets the revision.
+    pub(crate) fn done() -> Outcome {
+        Ok(Reply::Done {
+            revision: Revision::ZERO,
+        })
     }
 
     pub(crate) fn execute(

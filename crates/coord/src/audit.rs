@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use crate::access::AccessChange;
 use crate::access::approvals::{AskedChange, Decision, WaitingChange};
 use crate::command::{Command, Envelope, RequestKey};
+use crate::context::Context;
 use crate::event::Event;
-use crate::groups::lifecycle::Context;
 use crate::kv::{AuthChange, KvChange};
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
@@ -35,7 +35,7 @@ const RECORD_KEPT_MS_MIN: u64 = 3_600_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RecordStore {
-    pub(crate) is_on: bool,
+    is_on: bool,
     tree: Frontier,
     /// Changes of keys below these are recorded, too.
     prefixes: BTreeSet<String>,

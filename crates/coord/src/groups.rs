@@ -17,6 +17,196 @@ mod orders;
 mod poll;
 pub(crate) mod rare;
 mod report;
+mod seats;
 pub(crate) mod set;
 pub(crate) mod spread;
 pub(crate) mod standing;
+pub(crate) mod stored;
+
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+use quorate_types::{ClusterTime, GroupName, Phase, SessionId};
+use serde::{Deserialize, Serialize};
+
+use self::alike::Alike;
+use self::group::Group;
+use self::map::GroupMap;
+use self::set::GroupSet;
+use self::spread::{Balance, Sweep};
+use crate::context::Context;
+use crate::state::State;
+
+/// A group's number, never reused. Indexes use it, since it is cheaper than a name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct GroupId(pub(crate) u64);
+
+/// The groups that a session takes part in.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Seat {
+    /// Groups that it holds, including those it prepares.
+    held: GroupSet,
+    /// Groups that poll it, or that it is to take over.
+    aside: GroupSet,
+    /// Groups that it contends for.
+    contending: GroupSet,
+}
+
+/// Indexes, derived from the groups and never stored.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Derived {
+    names: OrdMap<GroupName, GroupId>,
+    /// The groups of each session that has any.
+    seats: OrdMap<SessionId, Seat>,
+    /// Groups that may need a change soon: vacant ones with contenders, and active ones whose
+    /// handover waits for a successor, or where a contender of higher priority may become eligible.
+    wanting: GroupSet,
+    /// Groups to hand to a contender of higher priority once a slot is free.
+    preempting: GroupSet,
+    /// When to look at each group again.
+    timers: OrdSet<(ClusterTime, GroupId)>,
+    /// The number of voluntary handovers under way.
+    spreading: usize,
+    /// The number of groups in each phase.
+    phases: [usize; Phase::ALL.len()],
+}
+
+/// # Invariants
+/// - `derived`, every node's `load` and the keys below `/quorate/` match the groups.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupStore {
+    last: GroupId,
+    by_id: GroupMap,
+    balance: Balance,
+    sweep: Sweep,
+    /// Until then no group gets a leader; set by a restore.
+    granting_from: ClusterTime,
+    derived: Derived,
+    /// Of the apply under way; empty between two.
+    alike: Alike,
+}
+
+impl State {
+    /// A group.
+    #[must_use]
+    pub fn group(&self, name: &GroupName) -> Option<&Group> {
+        let id = self.groups.derived.names.get(name)?;
+        self.group_by(*id)
+    }
+
+    /// All groups, by name.
+    pub fn groups(&self) -> impl Iterator<Item = &Group> {
+        self.groups.derived.names.values().map(|id| self.by_id(*id))
+    }
+
+    /// The groups whose names start with `prefix`, by name.
+    pub fn groups_with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Group> {
+        // No name starts with an invalid prefix, unless it is empty. Neither needs a seek.
+        let from = GroupName::new(prefix).ok();
+        let all = from
+            .is_none()
+            .then(|| self.groups.derived.names.iter())
+            .into_iter()
+            .flatten();
+        let ranged = from
+            .map(|from| self.groups.derived.names.range(from..))
+            .into_iter()
+            .flatten();
+        all.chain(ranged)
+            .take_while(move |(name, _)| name.as_str().starts_with(prefix))
+            .map(|(_, id)| self.by_id(*id))
+    }
+
+    /// The groups after `after` whose names start with `prefix`, without reading those before.
+    pub fn groups_after<'a>(
+        &'a self,
+        prefix: &'a str,
+        after: Option<&'a GroupName>,
+    ) -> impl Iterator<Item = &'a Group> {
+        use std::ops::Bound;
+        let start = GroupName::new(prefix).ok();
+        let bound = match (after, start.as_ref()) {
+            (Some(after), Some(start)) if after < start => Bound::Included(start.clone()),
+            (Some(after), _) => Bound::Excluded(after.clone()),
+            (None, Some(start)) => Bound::Included(start.clone()),
+            (None, None) => Bound::Unbounded,
+        };
+        self.groups
+            .derived
+            .names
+            .range((bound, Bound::Unbounded))
+            .take_while(move |(name, _)| name.as_str().starts_with(prefix))
+            .map(|(_, id)| self.by_id(*id))
+    }
+
+    /// The number of groups.
+    #[must_use]
+    pub fn group_count(&self) -> usize {
+        self.groups.by_id.len()
+    }
+
+    /// The number of groups in a phase, without a look at each.
+    #[must_use]
+    pub fn group_count_in(&self, phase: Phase) -> usize {
+        self.groups.derived.phases[phase as usize]
+    }
+
+    /// The groups that a session holds: prepares, leads, or is to release. In order of creation.
+    pub fn groups_held(&self, session: SessionId) -> impl Iterator<Item = &Group> {
+        self.groups
+            .derived
+            .seats
+            .get(&session)
+            .into_iter()
+            .flat_map(|seat| seat.held.iter())
+            .map(|id| self.by_id(id))
+    }
+
+    /// The groups that a session contends for, in order of creation.
+    pub fn groups_contended(&self, session: SessionId) -> impl Iterator<Item = &Group> {
+        self.groups
+            .derived
+            .seats
+            .get(&session)
+            .into_iter()
+            .flat_map(|seat| seat.contending.iter())
+            .map(|id| self.by_id(id))
+    }
+
+    /// The group with an id that may be out of date.
+    pub(crate) fn group_by(&self, id: GroupId) -> Option<&Group> {
+        self.groups.by_id.get(id).map(Arc::as_ref)
+    }
+
+    /// The group with an id from an index.
+    pub(crate) fn by_id(&self, id: GroupId) -> &Group {
+        self.groups.by_id.get(id).expect("an indexed group exists")
+    }
+
+    /// Until this cluster time no group gets a leader.
+    #[must_use]
+    pub fn granting_from(&self) -> ClusterTime {
+        self.groups.granting_from
+    }
+
+    pub(crate) fn group_id(&self, name: &GroupName) -> Option<GroupId> {
+        self.groups.derived.names.get(name).copied()
+    }
+
+    /// When each group with a timer is due, the earliest first.
+    pub(crate) fn group_deadlines(&self) -> impl Iterator<Item = ClusterTime> {
+        self.groups.derived.timers.iter().map(|(at, _)| *at)
+    }
+
+    pub(crate) fn first_group_deadline(&self) -> Option<ClusterTime> {
+        self.groups.derived.timers.get_min().map(|(at, _)| *at)
+    }
+
+    /// Publishes what changed at this revision as the groups' keys.
+    pub(crate) fn finish_groups(&mut self, cx: &mut Context<'_>) {
+        self.write_group_keys(cx);
+        // Changes at the next revision differ from these.
+        self.groups.alike.forget();
+    }
+}

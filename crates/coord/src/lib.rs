@@ -8,6 +8,7 @@ mod access;
 mod apply;
 mod audit;
 mod command;
+mod context;
 mod event;
 mod groups;
 pub mod kv;
@@ -50,6 +51,7 @@ pub use sessions::dedup::{DEDUP_ENTRIES_MAX, DEDUP_KEPT_MS_MIN, DEDUP_WINDOW_MS}
 pub use sessions::spec::{
     LEASE_ID_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, NodeSpec, TTL_MS_MAX, TTL_MS_MIN,
 };
+pub use sessions::{Load, Node, Session};
 pub use shards::views::ShardPreview;
 pub use shards::{
     HOSTS_MAX, REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardAssignments, ShardHost,
@@ -57,4 +59,4 @@ pub use shards::{
 };
 pub use snapshot::ImageError;
 pub use snapshot::restore::{RECOVERED_KEYS_PREFIX, RESTORE_RAISE, Restore};
-pub use state::{Load, Node, Session, State};
+pub use state::State;

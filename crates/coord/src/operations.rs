@@ -16,7 +16,7 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 
@@ -84,11 +84,11 @@ pub struct Step {
     /// What its agent said last.
     pub said: String,
     /// Whether its node was drained for it.
-    pub(crate) drained: bool,
+    drained: bool,
     /// Whether its node had a session when it began, so that it is to have one again.
-    pub(crate) returns: bool,
+    returns: bool,
     /// Its node's value of the label by which the operation is limited, also while its agent is away.
-    pub(crate) label: Option<String>,
+    label: Option<String>,
 }
 
 impl Step {
@@ -168,11 +168,11 @@ impl Operation {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OperationStore {
-    pub(crate) last: OperationNumber,
-    pub(crate) operations: BTreeMap<OperationNumber, Arc<Operation>>,
-    pub(crate) agents: BTreeMap<NodeName, Agent>,
+    last: OperationNumber,
+    operations: BTreeMap<OperationNumber, Arc<Operation>>,
+    agents: BTreeMap<NodeName, Agent>,
     /// The revision of the last change of an order.
-    pub(crate) ordered_at: Revision,
+    ordered_at: Revision,
 }
 
 impl OperationStore {

@@ -19,9 +19,10 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::command::validate::within;
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
+use crate::groups::GroupId;
 use crate::reply::{Outcome, Rejection};
-use crate::state::{GroupId, State};
+use crate::state::State;
 
 /// Most shards of a set.
 pub const SHARDS_MAX: u32 = 10_000;
@@ -115,12 +116,12 @@ pub struct ShardSet {
     /// How they are placed and led.
     pub spec: ShardSpec,
     /// The number of the last shard.
-    pub(crate) last: u32,
+    last: u32,
     /// When to look where replicas belong.
-    pub(crate) plan_at: Option<ClusterTime>,
+    plan_at: Option<ClusterTime>,
     /// Whether a snapshot was restored, which may not know where data went after it. Until an operator
     /// orders a rebalancing, no node is told to forget what only it knows of.
-    pub(crate) is_restored: bool,
+    is_restored: bool,
 }
 
 impl ShardSet {
@@ -162,15 +163,15 @@ pub struct ShardAssignments {
 /// - `moving` has the shards for which [`Shard::is_moving`] holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ShardStore {
-    pub(crate) sets: BTreeMap<GroupName, ShardSet>,
+    sets: BTreeMap<GroupName, ShardSet>,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    pub(crate) shards: OrdMap<GroupId, Arc<Shard>>,
-    pub(crate) hosts: BTreeMap<NodeName, Arc<ShardHost>>,
-    pub(crate) moving: BTreeSet<GroupId>,
+    shards: OrdMap<GroupId, Arc<Shard>>,
+    hosts: BTreeMap<NodeName, Arc<ShardHost>>,
+    moving: BTreeSet<GroupId>,
     /// The revision of the last change of any shard.
-    pub(crate) changed_at: Revision,
+    changed_at: Revision,
     /// When a replica counts as stuck, so that its node may load another.
-    pub(crate) stuck_at: Option<ClusterTime>,
+    stuck_at: Option<ClusterTime>,
 }
 
 impl ShardStore {
@@ -252,15 +253,21 @@ impl State {
         hosts.map(|(name, host)| (name, host.as_ref()))
     }
 
+    /// How many shards have a move, a split or a merge under way.
+    #[must_use]
+    pub fn shards_moving(&self) -> usize {
+        self.shards.moving.len()
+    }
+
     pub(crate) fn is_shard(&self, id: GroupId) -> bool {
         self.shards.shards.contains_key(&id)
     }
 
     pub(crate) fn find_shard(&self, name: &GroupName) -> Result<(GroupId, &Arc<Shard>), Rejection> {
-        let id = self.derived.names.get(name).ok_or_else(|| unknown(name))?;
-        let shard = self.shards.shards.get(id);
+        let id = self.group_id(name).ok_or_else(|| unknown(name))?;
+        let shard = self.shards.shards.get(&id);
         let shard = shard.ok_or_else(|| cannot(name, "it is a group, and no shard"))?;
-        Ok((*id, shard))
+        Ok((id, shard))
     }
 
     /// How many replicas a shard needs before it gives one up: fewer than asked for if no more nodes
@@ -287,7 +294,7 @@ impl State {
         for id in &self.shards.moving {
             if let Some(into) = &self.shards.shards[id].merges_into {
                 merging.insert(*id);
-                merging.extend(self.derived.names.get(into));
+                merging.extend(self.group_id(into));
             }
         }
         merging

@@ -17,7 +17,7 @@ use crate::access::EVERYWHERE;
 use crate::access::permissions::Needs;
 use crate::audit::approved;
 use crate::command::{Command, Envelope, RequestKey};
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 

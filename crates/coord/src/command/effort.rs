@@ -14,13 +14,13 @@ impl State {
     #[must_use]
     pub fn effort(&self, envelope: &Envelope, enough: usize) -> usize {
         let now = self.cluster_time.max(envelope.cluster_time);
-        let timers = self.derived.timers.iter();
-        let due = timers.take_while(|(at, _)| *at <= now).take(enough).count();
+        let timers = self.group_deadlines();
+        let due = timers.take_while(|at| *at <= now).take(enough).count();
         let is_planned = self.shards_deadline().is_some_and(|at| at <= now);
         let planned = if is_planned { self.shards().count() } else { 0 };
         // Each change may let any of them go on.
         let is_kv = matches!(envelope.command, Command::Kv { .. });
-        let moving = if is_kv { 0 } else { self.shards.moving.len() };
+        let moving = if is_kv { 0 } else { self.shards_moving() };
         let due = due.saturating_add(planned).saturating_add(moving);
         due.saturating_add(self.command_effort(&envelope.command, enough))
     }
@@ -55,7 +55,7 @@ impl State {
                 sessions(&mut session.into_iter())
             }
             // It may look at every group that is held.
-            Command::Rebalance { .. } => self.groups.len(),
+            Command::Rebalance { .. } => self.group_count(),
             Command::StartOperation { plan } => plan.steps().count(),
             Command::CreateShards { count, .. } => *count as usize,
             Command::SteerShards { .. } => self.shards().count(),
@@ -90,10 +90,7 @@ impl State {
 
     /// What the end or the revocation of a session changes.
     fn session_effort(&self, id: SessionId, enough: usize) -> usize {
-        let groups = self.derived.seats.get(&id).map_or(0, |seat| {
-            seat.held.len() + seat.aside.len() + seat.contending.len()
-        });
-        1 + groups + self.kv.lease_keys(id.0).take(enough).count()
+        1 + self.seat_size(id) + self.kv.lease_keys(id.0).take(enough).count()
     }
 
     fn kv_effort(&self, op: &KvOp, enough: usize) -> usize {

@@ -9,13 +9,14 @@ use quorate_types::{
 };
 
 use crate::command::validate;
+use crate::context::Context;
 use crate::event::Event;
+use crate::groups::GroupId;
 use crate::groups::elect::missing_label;
 use crate::groups::group::{Contender, GroupBody, Pending, PendingKind};
 use crate::groups::handover::Retry;
-use crate::groups::lifecycle::Context;
 use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::{GroupId, State};
+use crate::state::State;
 
 /// A session that stands in consecutive groups of a command with the same spec.
 struct Candidacy {
@@ -28,7 +29,7 @@ struct Candidacy {
 impl State {
     /// The group with this name, unless it is being deleted.
     pub(crate) fn find_group(&self, name: &GroupName) -> Result<GroupId, Rejection> {
-        let id = self.derived.names.get(name).copied();
+        let id = self.groups.derived.names.get(name).copied();
         let id = id.ok_or_else(|| Rejection::UnknownGroup {
             group: name.clone(),
         })?;
@@ -72,15 +73,15 @@ impl State {
         // Groups that are created together mostly have the same spec, and then share their body.
         for alike in groups.chunk_by(|(_, a), (_, b)| a == b) {
             let spec = Arc::new(alike[0].1.clone());
-            let body = self.alike.share(GroupBody::new(spec, created));
+            let body = self.groups.alike.share(GroupBody::new(spec, created));
             for (name, _) in alike {
-                self.group_last = GroupId(self.group_last.0 + 1);
+                self.groups.last = GroupId(self.groups.last.0 + 1);
                 let key = GroupKey {
                     name: name.clone(),
                     created,
                 };
-                self.file_group(self.group_last, key.clone(), Arc::clone(&body));
-                cx.moved.push(self.group_last);
+                self.file_group(self.groups.last, key.clone(), Arc::clone(&body));
+                cx.moved.push(self.groups.last);
                 cx.emit(Event::GroupCreated { group: key });
             }
         }
@@ -92,7 +93,7 @@ impl State {
         // Sorted names with no group between the first and the last need no search each.
         if let [(first, _), .., (last, _)] = groups
             && groups.is_sorted_by(|(a, _), (b, _)| a < b)
-            && (self.derived.names.get_next(first)).is_none_or(|(next, _)| next > last)
+            && (self.groups.derived.names.get_next(first)).is_none_or(|(next, _)| next > last)
         {
             return groups
                 .iter()
@@ -147,7 +148,7 @@ impl State {
             group: self.by_id(id).key.clone(),
         });
         cx.dirty.insert(id);
-        self.balance.trigger();
+        self.groups.balance.trigger();
         Self::done()
     }
 
@@ -273,7 +274,7 @@ impl State {
         }
         match phase {
             Phase::Polling => self.join_poll(cx, id, key.id),
-            Phase::Active | Phase::Draining if is_new && spread => self.balance.trigger(),
+            Phase::Active | Phase::Draining if is_new && spread => self.groups.balance.trigger(),
             _ => {}
         }
         Ok(())
@@ -302,7 +303,7 @@ impl State {
         validate::batch("the number of groups", groups.len())?;
         let mut refused = Vec::new();
         for (at, name) in groups.iter().enumerate() {
-            match self.derived.names.get(name).copied() {
+            match self.groups.derived.names.get(name).copied() {
                 Some(id) => self.withdraw_one(cx, key, id),
                 None => refused.push((
                     at as u32,

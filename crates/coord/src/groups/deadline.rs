@@ -1,8 +1,9 @@
 //! Deadlines on cluster time: of polls, preparations, handovers, cool-downs and minimum tenures.
 
+use crate::context::Context;
+use crate::groups::GroupId;
 use crate::groups::handover::Retry;
-use crate::groups::lifecycle::Context;
-use crate::state::{GroupId, State};
+use crate::state::State;
 use quorate_types::{Cause, OverduePolicy, Phase};
 
 /// Most deadlines fired in one apply. The rest stay due, and the leader proposes `Advance` again.
@@ -13,7 +14,12 @@ impl State {
     pub(crate) fn fire_deadlines(&mut self, cx: &mut Context<'_>) {
         // Collected first: a deadline set by firing waits for the next entry, even if it is due.
         let now = self.cluster_time;
-        let due = self.derived.timers.iter().take_while(|(at, _)| *at <= now);
+        let due = self
+            .groups
+            .derived
+            .timers
+            .iter()
+            .take_while(|(at, _)| *at <= now);
         let due: Vec<_> = due.take(DEADLINES_FIRED_MAX).map(|(_, id)| *id).collect();
         for id in due {
             self.fire(cx, id);

@@ -12,12 +12,13 @@ use quorate_types::{
 };
 
 use crate::command::validate;
+use crate::context::Context;
 use crate::event::Event;
+use crate::groups::GroupId;
 use crate::groups::group::{Group, GroupBody};
-use crate::groups::lifecycle::Context;
 use crate::groups::rare::RareMap;
 use crate::reply::{Outcome, Rejection};
-use crate::state::{GroupId, State};
+use crate::state::State;
 
 /// Most reports kept with a deposed tenure.
 pub const REPORTS_KEPT_MAX: usize = 16;
@@ -62,7 +63,7 @@ impl State {
     /// The group of a tenure, provided that the tenure is its current one.
     fn reported(&self, tenure: &TenureId) -> Result<GroupId, Rejection> {
         let name = &tenure.group;
-        let id = self.derived.names.get(name).copied();
+        let id = self.groups.derived.names.get(name).copied();
         let id = id.ok_or_else(|| Rejection::UnknownGroup {
             group: name.clone(),
         })?;

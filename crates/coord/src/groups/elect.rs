@@ -11,7 +11,8 @@ use quorate_types::{ClusterTime, GroupName, NodeAdmission, NodeName, SessionId, 
 use serde::{Deserialize, Serialize};
 
 use crate::groups::group::{Contender, Criterion, Group};
-use crate::state::{Node, State};
+use crate::sessions::Node;
+use crate::state::State;
 
 /// Why a contender is not elected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

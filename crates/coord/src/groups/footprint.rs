@@ -11,7 +11,9 @@ use quorate_types::{ClusterTime, GroupKey, NodeName, Phase, Position, SessionId}
 use crate::groups::group::{Group, GroupBody, PendingKind};
 use crate::groups::rare::RareMap;
 use crate::groups::set::GroupSet;
-use crate::state::{Derived, GroupId, Node, Seat, State};
+use crate::groups::{Derived, GroupId, Seat};
+use crate::sessions::Node;
+use crate::state::State;
 
 /// A group after a change, and its body before.
 pub(crate) struct Changed {
@@ -112,10 +114,17 @@ impl State {
     /// Changes a group, and updates indexes and counters. No other code changes a stored group.
     /// Returns it, and what it was.
     pub(crate) fn change(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody)) -> Changed {
-        let group = self.groups.get_mut(id).expect("an edited group exists");
+        let group = self
+            .groups
+            .by_id
+            .get_mut(id)
+            .expect("an edited group exists");
         let mut body = GroupBody::clone(&group.body);
         change(&mut body);
-        let old = std::mem::replace(&mut Arc::make_mut(group).body, self.alike.share(body));
+        let old = std::mem::replace(
+            &mut Arc::make_mut(group).body,
+            self.groups.alike.share(body),
+        );
         let group = Arc::clone(group);
         let (before, after) = (Footprint::of(&old), Footprint::of(&group));
         if before != after {
@@ -124,53 +133,51 @@ impl State {
             self.count(id, &after, Sign::Plus);
             // A full node has room again: look again at the groups that wait for it.
             if full.into_iter().flatten().any(|(name, before)| {
-                self.nodes.get(name).is_some_and(|node| {
+                self.node(name).is_some_and(|node| {
                     let after = room(node);
                     after.0 && !before.0 || after.1 && !before.1
                 })
             }) {
-                self.sweep.start();
+                self.groups.sweep.start();
             }
         }
         Changed { group, old }
     }
 
     pub(crate) fn file_group(&mut self, id: GroupId, key: GroupKey, body: Arc<GroupBody>) {
-        self.derived.names.insert(key.name.clone(), id);
+        self.groups.derived.names.insert(key.name.clone(), id);
         self.count(id, &Footprint::of(&body), Sign::Plus);
-        self.groups.insert(id, Arc::new(Group { id, key, body }));
+        self.groups
+            .by_id
+            .insert(id, Arc::new(Group { id, key, body }));
     }
 
     pub(crate) fn unfile_group(&mut self, id: GroupId) {
-        let group = self.groups.remove(id).expect("a removed group exists");
+        let group = self
+            .groups
+            .by_id
+            .remove(id)
+            .expect("a removed group exists");
         assert!(
             group.contenders.is_empty(),
             "group {:?} is removed under its contenders",
             group.key
         );
         self.count(id, &Footprint::of(&group), Sign::Minus);
-        self.derived.names.remove(&group.key.name);
+        self.groups.derived.names.remove(&group.key.name);
     }
 
     /// The nodes that carry this group and are full in some way.
     fn full_nodes<'a>(&self, of: &Footprint<'a>) -> [Option<(&'a NodeName, (bool, bool))>; 2] {
         [of.held, of.successor].map(|part| {
             let (_, name) = part?;
-            let before = self.nodes.get(name).map(|node| room(node))?;
+            let before = self.node(name).map(room)?;
             (before != (true, true)).then_some((name, before))
         })
     }
 
-    fn with_node(&mut self, name: &NodeName, change: impl FnOnce(&mut Node)) {
-        let node = self
-            .nodes
-            .get_mut(name)
-            .expect("a node that carries something exists");
-        change(Arc::make_mut(node));
-    }
-
     fn seat(&mut self, session: SessionId, change: impl FnOnce(&mut Seat)) {
-        let seats = &mut self.derived.seats;
+        let seats = &mut self.groups.derived.seats;
         let is_used = |seat: &Seat| {
             !(seat.held.is_empty() && seat.aside.is_empty() && seat.contending.is_empty())
         };
@@ -202,14 +209,14 @@ impl State {
     fn count(&mut self, id: GroupId, footprint: &Footprint<'_>, sign: Sign) {
         let plus = sign == Sign::Plus;
         if let Some((session, node)) = &footprint.held {
-            self.with_node(node, |node| {
-                bump(sign, &mut node.load.tenures);
-                bump_by(sign, &mut node.load.weight, footprint.weight);
+            self.edit_load(node, |load| {
+                bump(sign, &mut load.tenures);
+                bump_by(sign, &mut load.weight, footprint.weight);
                 if footprint.preparing {
-                    bump(sign, &mut node.load.preparing);
+                    bump(sign, &mut load.preparing);
                 }
                 if footprint.draining {
-                    bump_by(sign, &mut node.load.outgoing_weight, footprint.weight);
+                    bump_by(sign, &mut load.outgoing_weight, footprint.weight);
                 }
             });
             self.seat(*session, |seat| {
@@ -221,11 +228,11 @@ impl State {
             });
         }
         if let Some((_, node)) = &footprint.successor {
-            self.with_node(node, |node| {
-                bump(sign, &mut node.load.incoming);
-                bump_by(sign, &mut node.load.incoming_weight, footprint.weight);
+            self.edit_load(node, |load| {
+                bump(sign, &mut load.incoming);
+                bump_by(sign, &mut load.incoming_weight, footprint.weight);
                 if footprint.successor_prepares {
-                    bump(sign, &mut node.load.incoming_preparing);
+                    bump(sign, &mut load.incoming_preparing);
                 }
             });
         }
@@ -239,7 +246,7 @@ impl State {
                 }
             });
         }
-        let derived = &mut self.derived;
+        let derived = &mut self.groups.derived;
         let phase = &mut derived.phases[footprint.phase as usize];
         *phase = if plus { *phase + 1 } else { *phase - 1 };
         let in_sets = [
@@ -271,16 +278,12 @@ impl State {
 
     /// Rebuilds all derived data from the groups, whose references must have been checked.
     pub(crate) fn rebuild(&mut self) {
-        self.derived = Derived::default();
-        self.dedup.rebuild();
-        let names: Vec<_> = self.nodes.keys().cloned().collect();
-        for name in &names {
-            self.with_node(name, |node| node.load = crate::state::Load::default());
-        }
+        self.groups.derived = Derived::default();
+        self.sessions.reset_derived();
         let mut contending: BTreeMap<SessionId, GroupSet> = BTreeMap::new();
-        for group in self.groups.clone().iter() {
+        for group in self.groups.by_id.clone().iter() {
             let id = group.id;
-            self.derived.names.insert(group.key.name.clone(), id);
+            self.groups.derived.names.insert(group.key.name.clone(), id);
             for session in group.contenders.keys() {
                 contending.entry(*session).or_default().insert(id);
             }

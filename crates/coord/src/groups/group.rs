@@ -16,8 +16,8 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::event::TenureOf;
+use crate::groups::GroupId;
 use crate::groups::rare::RareMap;
-use crate::state::GroupId;
 
 /// Most past tenures kept per group.
 pub const HISTORY_MAX: usize = 8;

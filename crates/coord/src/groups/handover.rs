@@ -2,11 +2,12 @@
 
 use quorate_types::{Cause, DirectiveKind, Phase, SessionId};
 
+use crate::context::Context;
+use crate::groups::GroupId;
 use crate::groups::elect::Bid;
 use crate::groups::group::{Criterion, Group, Pending, PendingKind, Successor};
-use crate::groups::lifecycle::Context;
 use crate::groups::rare::RareMap;
-use crate::state::{GroupId, State};
+use crate::state::State;
 
 /// Which pending changes of leader survive a handover that was called off.
 #[derive(Clone, Copy, PartialEq)]
@@ -223,7 +224,7 @@ impl State {
             self.direct(cx, successor, &key, DirectiveKind::StandBy);
         }
         if was_spread {
-            self.balance.trigger();
+            self.groups.balance.trigger();
         }
         cx.dirty.insert(id);
     }

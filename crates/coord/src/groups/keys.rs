@@ -18,9 +18,9 @@ use std::sync::Arc;
 
 use quorate_types::{GroupName, Revision};
 
+use crate::context::Context;
 use crate::groups::alike::hash_of;
 use crate::groups::group::{Group, GroupBody, Tenure};
-use crate::groups::lifecycle::Context;
 use crate::kv::{KvStore, Value};
 use crate::state::State;
 
@@ -193,14 +193,14 @@ impl State {
         cx.moved.dedup();
         let mut groups = Vec::with_capacity(cx.moved.len());
         let moved = cx.moved.drain(..);
-        groups.extend(moved.filter_map(|id| self.groups.get(id).map(Arc::as_ref)));
+        groups.extend(moved.filter_map(|id| self.groups.by_id.get(id).map(Arc::as_ref)));
         write(&mut self.kv, &groups, &cx.gone);
         cx.gone.clear();
     }
 
     /// Writes all groups' keys again, after a restore.
     pub(crate) fn write_all_group_keys(&mut self) {
-        let groups: Vec<&Group> = self.groups.iter().map(Arc::as_ref).collect();
+        let groups: Vec<&Group> = self.groups.by_id.iter().map(Arc::as_ref).collect();
         write(&mut self.kv, &groups, &[]);
     }
 

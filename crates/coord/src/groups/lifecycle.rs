@@ -9,12 +9,13 @@
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, ClusterTime, DirectiveKind, FencingToken, GroupName, NodeName, Phase, Position,
-    Predecessor, SessionId, TenureId,
+    Cause, ClusterTime, DirectiveKind, FencingToken, NodeName, Phase, Position, Predecessor,
+    SessionId, TenureId,
 };
 
-use crate::audit::Notes;
+use crate::context::Context;
 use crate::event::{Event, SharedDirective};
+use crate::groups::GroupId;
 use crate::groups::contract;
 use crate::groups::depose::reports_to_keep;
 use crate::groups::elect::Bid;
@@ -23,58 +24,7 @@ use crate::groups::group::{
     COOLDOWNS_MAX, Cooldown, Criterion, GroupBody, HISTORY_MAX, PastTenure, PendingKind, Tenure,
 };
 use crate::groups::rare::RareMap;
-use crate::groups::set::GroupSet;
-use crate::state::{GroupId, State};
-
-/// What one apply collects.
-pub(crate) struct Context<'a> {
-    /// Its events.
-    pub(crate) events: &'a mut Vec<Event>,
-    /// Whether client-visible state changed since the last revision.
-    pub(crate) changed: bool,
-    /// Groups to settle.
-    pub(crate) dirty: GroupSet,
-    /// Groups that got an heir, to be settled first.
-    pub(crate) heirs: Vec<GroupId>,
-    /// Groups whose keys are to be written.
-    pub(crate) moved: Vec<GroupId>,
-    /// Groups whose keys are to be deleted.
-    pub(crate) gone: Vec<GroupName>,
-    /// Whether operations changed, so that their next steps may begin.
-    pub(crate) drives: bool,
-    /// The kind of the last directive.
-    directed: Option<Arc<DirectiveKind>>,
-    /// For the record, beside the events.
-    pub(crate) notes: Notes,
-}
-
-impl<'a> Context<'a> {
-    pub(crate) fn new(events: &'a mut Vec<Event>) -> Self {
-        Self {
-            events,
-            changed: false,
-            dirty: GroupSet::default(),
-            heirs: Vec::new(),
-            moved: Vec::new(),
-            gone: Vec::new(),
-            drives: false,
-            directed: None,
-            notes: Notes::default(),
-        }
-    }
-
-    /// Shares the kind of the last directive, if this is the same.
-    fn share(&mut self, kind: DirectiveKind) -> Arc<DirectiveKind> {
-        let last = self.directed.take().filter(|last| **last == kind);
-        let shared = last.unwrap_or_else(|| Arc::new(kind));
-        Arc::clone(self.directed.insert(shared))
-    }
-
-    pub(crate) fn emit(&mut self, event: Event) {
-        self.changed = true;
-        self.events.push(event);
-    }
-}
+use crate::state::State;
 
 impl State {
     /// Changes a group's phase. `change` updates the fields that depend on it.
@@ -127,20 +77,15 @@ impl State {
         tenure: &TenureId,
         kind: DirectiveKind,
     ) {
-        let Some(found) = self.sessions.get_mut(&session) else {
+        let Some((session, seq)) = self.next_directive(session) else {
             return;
         };
-        let found = Arc::make_mut(found);
-        found.directive_seq = found.directive_seq.next();
         let directive = SharedDirective {
-            seq: found.directive_seq,
+            seq,
             tenure: tenure.clone(),
             kind: cx.share(kind),
         };
-        cx.emit(Event::Directive {
-            session: found.key,
-            directive,
-        });
+        cx.emit(Event::Directive { session, directive });
     }
 
     pub(crate) fn tenure_of(&self, id: GroupId) -> (&Tenure, TenureId) {
@@ -344,6 +289,24 @@ impl State {
         }
     }
 
+    pub(crate) fn settle_all(&mut self, cx: &mut Context<'_>) {
+        // Successors first: other groups must not take the places reserved for them.
+        let mut heirs = std::mem::take(&mut cx.heirs);
+        heirs.sort_unstable();
+        heirs.dedup();
+        heirs.retain(|id| {
+            let group = self.group_by(*id);
+            cx.dirty.contains(*id) && group.is_some_and(|group| group.heir.is_some())
+        });
+        for id in heirs {
+            cx.dirty.remove(id);
+            self.settle(cx, id);
+        }
+        while let Some(id) = cx.dirty.pop_first() {
+            self.settle(cx, id);
+        }
+    }
+
     /// Elects, polls, hands over or waits, as the group requires. Grants at most once per revision.
     pub(crate) fn settle(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let Some(group) = self.group_by(id) else {
@@ -366,9 +329,9 @@ impl State {
             heir = self.edit(id, |group| group.heir.take());
             group = self.by_id(id);
         }
-        if self.cluster_time < self.granting_from {
+        if self.cluster_time < self.groups.granting_from {
             // A holder from the history that a restore lost may still lead (protocol, section 7).
-            let wake = (!group.contenders.is_empty()).then_some(self.granting_from);
+            let wake = (!group.contenders.is_empty()).then_some(self.groups.granting_from);
             self.set_wake(id, wake);
             return;
         }

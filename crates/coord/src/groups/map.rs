@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
 
+use crate::groups::GroupId;
 use crate::groups::group::Group;
-use crate::state::GroupId;
 
 /// How many bits of a group's number choose a slot at each level.
 const BITS: u32 = 5;

@@ -1,17 +1,16 @@
 //! Operators' orders: transfers, admission of nodes, rebalancing.
 
-use std::sync::Arc;
-
 use quorate_types::{
     BATCH_MAX, Cause, GroupName, NodeAdmission, NodeName, Phase, Revision, TransferMode,
 };
 
+use crate::context::Context;
 use crate::event::Event;
+use crate::groups::GroupId;
 use crate::groups::elect::Exclusion;
 use crate::groups::group::{Group, Pending, PendingKind};
-use crate::groups::lifecycle::Context;
 use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::{GroupId, State};
+use crate::state::State;
 
 impl State {
     /// Whether an order may name this node as the next leader.
@@ -173,20 +172,16 @@ impl State {
         name: &NodeName,
         admission: NodeAdmission,
     ) -> Outcome {
-        let Some(node) = self.nodes.get_mut(name) else {
+        let Some(node) = self.node(name) else {
             return Err(Rejection::UnknownNode { node: name.clone() });
         };
         let before = node.admission;
         let session = node.session;
         if before != admission {
-            Arc::make_mut(node).admission = admission;
+            self.set_admission(name, admission);
             cx.emit(Event::NodeChanged { node: name.clone() });
         }
         let Some(session) = session else {
-            if admission == NodeAdmission::Open {
-                // It was remembered only because it was not open.
-                self.nodes.remove(name);
-            }
             return if admission == NodeAdmission::Draining {
                 Ok(moving(0))
             } else {
@@ -194,6 +189,7 @@ impl State {
             };
         };
         let seat = self
+            .groups
             .derived
             .seats
             .get(&session)
@@ -230,9 +226,9 @@ impl State {
             cx.dirty.extend(
                 seat.contending
                     .iter()
-                    .filter(|id| self.derived.wanting.contains(*id)),
+                    .filter(|id| self.groups.derived.wanting.contains(*id)),
             );
-            self.balance.trigger();
+            self.groups.balance.trigger();
         }
         Self::done()
     }

@@ -3,11 +3,13 @@
 
 use quorate_types::{Cause, DirectiveKind, ElectionPolicy, Phase, Position, SessionId};
 
+use crate::context::Context;
+use crate::groups::GroupId;
 use crate::groups::elect::{Bid, best};
 use crate::groups::group::{Criterion, Group, GroupBody};
-use crate::groups::lifecycle::{Context, activate};
+use crate::groups::lifecycle::activate;
 use crate::groups::rare::RareMap;
-use crate::state::{GroupId, State};
+use crate::state::State;
 
 impl State {
     /// Begins a tenure and asks all live contenders for their positions.

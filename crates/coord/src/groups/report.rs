@@ -1,11 +1,13 @@
 //! Contenders' reports about tenures: polled, ready, failed, released, declined.
 
 use crate::command::validate;
+use crate::context::Context;
+use crate::groups::GroupId;
 use crate::groups::group::Group;
 use crate::groups::handover::Retry;
-use crate::groups::lifecycle::{Context, strike};
+use crate::groups::lifecycle::strike;
 use crate::reply::{Outcome, Rejection};
-use crate::state::{GroupId, State};
+use crate::state::State;
 use quorate_types::{Cause, Phase, Position, Report, SessionKey, TenureId};
 
 fn wrong_phase(group: &Group, needed: &str) -> Rejection {
@@ -45,7 +47,7 @@ impl State {
         report: Report,
     ) -> Result<(), Rejection> {
         let name = &tenure.group;
-        let id = self.derived.names.get(name).copied();
+        let id = self.groups.derived.names.get(name).copied();
         let id = id.ok_or_else(|| Rejection::UnknownGroup {
             group: name.clone(),
         })?;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use imbl::OrdMap;
 
-use crate::state::GroupId;
+use crate::groups::GroupId;
 
 /// Groups whose numbers agree but for this many low bits share an entry.
 const BITS: u32 = u64::BITS.trailing_zeros();

@@ -9,10 +9,12 @@
 use quorate_types::{ClusterTime, NodeAdmission, Phase, SessionId};
 use serde::{Deserialize, Serialize};
 
+use crate::context::Context;
+use crate::groups::GroupId;
 use crate::groups::elect::Bid;
 use crate::groups::group::{Group, PendingKind};
-use crate::groups::lifecycle::Context;
-use crate::state::{GroupId, Node, State};
+use crate::sessions::Node;
+use crate::state::State;
 
 /// Applying starts voluntary handovers by itself only while fewer than this are under way.
 pub const SPREAD_DRAINS_MAX: usize = 64;
@@ -110,20 +112,20 @@ enum Movable {
 impl State {
     /// When spreading or the walk needs the next entry.
     pub(crate) fn balance_deadline(&self) -> Option<ClusterTime> {
-        let has_slot = self.derived.spreading < SPREAD_DRAINS_MAX;
-        let is_waiting = self.balance.active || !self.derived.preempting.is_empty();
-        if self.sweep.cursor.is_some() || has_slot && is_waiting {
+        let has_slot = self.groups.derived.spreading < SPREAD_DRAINS_MAX;
+        let is_waiting = self.groups.balance.active || !self.groups.derived.preempting.is_empty();
+        if self.groups.sweep.cursor.is_some() || has_slot && is_waiting {
             return Some(self.cluster_time);
         }
-        self.balance.due
+        self.groups.balance.due
     }
 
     /// Examines groups that need a leader or a successor, after a full node got room.
     pub(crate) fn run_sweep(&mut self, cx: &mut Context<'_>) {
-        let Some(cursor) = self.sweep.cursor else {
+        let Some(cursor) = self.groups.sweep.cursor else {
             return;
         };
-        let wanting = self.derived.wanting.clone();
+        let wanting = self.groups.derived.wanting.clone();
         let mut last = cursor;
         let mut swept = 0;
         for id in wanting.after(cursor).take(SWEPT_MAX) {
@@ -131,41 +133,48 @@ impl State {
             last = id;
             swept += 1;
         }
-        self.sweep.cursor = if swept == SWEPT_MAX {
+        self.groups.sweep.cursor = if swept == SWEPT_MAX {
             Some(last)
-        } else if self.sweep.again && !wanting.is_empty() {
-            self.sweep.again = false;
+        } else if self.groups.sweep.again && !wanting.is_empty() {
+            self.groups.sweep.again = false;
             Some(GroupId(0))
         } else {
-            self.sweep.again = false;
+            self.groups.sweep.again = false;
             None
         };
     }
 
     /// Starts voluntary handovers while slots are free.
     pub(crate) fn run_balance(&mut self, cx: &mut Context<'_>) {
-        if self.balance.due.is_some_and(|due| due <= self.cluster_time) {
-            self.balance.due = None;
-            self.balance.trigger();
+        if self
+            .groups
+            .balance
+            .due
+            .is_some_and(|due| due <= self.cluster_time)
+        {
+            self.groups.balance.due = None;
+            self.groups.balance.trigger();
         }
         self.run_preempting(cx);
-        if !self.balance.active || self.derived.spreading >= SPREAD_DRAINS_MAX {
+        if !self.groups.balance.active || self.groups.derived.spreading >= SPREAD_DRAINS_MAX {
             return;
         }
         let mut budget = EXAMINED_MAX;
         let merging = self.merging();
         let total = self.total();
-        let sessions = self.sessions.clone();
+        let sessions = self.sessions.all().clone();
         let start = self
+            .groups
             .balance
             .cursor
             .map_or(SessionId::ZERO, |(session, _)| session);
         for (session, _) in sessions.range(start..) {
-            let Some(seat) = self.derived.seats.get(session) else {
+            let Some(seat) = self.groups.derived.seats.get(session) else {
                 continue;
             };
             let held = seat.held.clone();
             let after = self
+                .groups
                 .balance
                 .cursor
                 .filter(|(at, _)| at == session)
@@ -174,11 +183,11 @@ impl State {
                 if !self.is_donor(*session, total) {
                     break;
                 }
-                if budget == 0 || self.derived.spreading >= SPREAD_DRAINS_MAX {
+                if budget == 0 || self.groups.derived.spreading >= SPREAD_DRAINS_MAX {
                     return;
                 }
                 budget -= 1;
-                self.balance.cursor = Some((*session, id));
+                self.groups.balance.cursor = Some((*session, id));
                 let group = self.by_id(id);
                 if !group.spec.spread || merging.contains(&id) {
                     continue;
@@ -186,21 +195,21 @@ impl State {
                 match self.movable(group) {
                     Movable::To(bid) => self.start_drain(cx, id, Some(&bid), PendingKind::Spread),
                     Movable::Young(at) => {
-                        let young = self.balance.young.map_or(at, |young| young.min(at));
-                        self.balance.young = Some(young);
+                        let young = self.groups.balance.young.map_or(at, |young| young.min(at));
+                        self.groups.balance.young = Some(young);
                     }
                     Movable::No => {}
                 }
             }
         }
-        let is_moving = self.derived.spreading > 0;
-        self.balance.finish(self.cluster_time, is_moving);
+        let is_moving = self.groups.derived.spreading > 0;
+        self.groups.balance.finish(self.cluster_time, is_moving);
     }
 
     /// The number of voluntary handovers under way.
     #[must_use]
     pub fn spreading(&self) -> usize {
-        self.derived.spreading
+        self.groups.derived.spreading
     }
 
     /// How many groups [`Command::Rebalance`](crate::Command::Rebalance) should move in addition to
@@ -213,16 +222,17 @@ impl State {
     #[must_use]
     pub fn spread_ahead(&self, wanted: usize) -> u32 {
         // Contenders of higher priority come first, and use the slots that applying fills.
-        if !self.balance.active || !self.derived.preempting.is_empty() {
+        if !self.groups.balance.active || !self.groups.derived.preempting.is_empty() {
             return 0;
         }
         let total = self.total();
         let donors = self
             .sessions
+            .all()
             .keys()
             .filter(|session| self.is_donor(**session, total));
         let held = donors
-            .filter_map(|session| self.derived.seats.get(session))
+            .filter_map(|session| self.groups.derived.seats.get(session))
             .flat_map(|seat| seat.held.iter());
         let mut found = 0;
         for id in held.take(EXAMINED_MAX) {
@@ -240,10 +250,10 @@ impl State {
 
     fn run_preempting(&mut self, cx: &mut Context<'_>) {
         for _ in 0..EXAMINED_MAX {
-            if self.derived.spreading >= SPREAD_DRAINS_MAX {
+            if self.groups.derived.spreading >= SPREAD_DRAINS_MAX {
                 return;
             }
-            let Some(id) = self.derived.preempting.iter().next() else {
+            let Some(id) = self.groups.derived.preempting.iter().next() else {
                 return;
             };
             self.edit(id, |group| group.preempting = false);
@@ -312,9 +322,9 @@ impl State {
         let total = self.total();
         let merging = self.merging();
         let mut moves = 0;
-        let sessions = self.sessions.clone();
+        let sessions = self.sessions.all().clone();
         for session in sessions.keys() {
-            let Some(seat) = self.derived.seats.get(session) else {
+            let Some(seat) = self.groups.derived.seats.get(session) else {
                 continue;
             };
             let held = seat.held.clone();

@@ -86,7 +86,7 @@ impl State {
     #[must_use]
     pub fn standing(&self, session: SessionId) -> Option<Standing> {
         let directive_seq = self.session(session)?.directive_seq;
-        let Some(seat) = self.derived.seats.get(&session) else {
+        let Some(seat) = self.groups.derived.seats.get(&session) else {
             return Some(Standing {
                 directive_seq,
                 parts: Vec::new(),

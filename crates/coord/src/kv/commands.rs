@@ -3,19 +3,16 @@
 //! Deliberately absent: the store itself (`kv`), and reads without a command, which are answered
 //! from a version of the state.
 
-use std::sync::Arc;
-
 use imbl::OrdMap;
-use quorate_types::{Cause, DirectiveSeq, NodeName, Principal, ReplicaId, SessionId, SessionKey};
+use quorate_types::{Cause, Principal, ReplicaId, SessionId};
 
 use crate::command::validate;
 use crate::command::{AlarmAction, AlarmKind, RequestKey};
-use crate::event::Event;
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
 use crate::kv::{self, KvCaller, KvError, KvOp, KvStore};
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::spec::{LEASE_ID_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN};
-use crate::state::{Session, State};
+use crate::state::State;
 
 /// Most alarms on at once. A cluster has few servers, but a caller may name any.
 pub(crate) const ALARMS_MAX: usize = 64;
@@ -83,7 +80,7 @@ impl State {
         let lease_keys = |lease| self.kv.lease_keys(lease).cloned().collect();
         self.auth.check_op(caller, op, &lease_keys)?;
         kv::check(op, TXN_OPS_MAX)?;
-        let sessions = &self.sessions;
+        let sessions = self.sessions.all();
         let lives = |lease: u64| {
             sessions
                 .get(&SessionId(lease))
@@ -137,43 +134,6 @@ impl State {
         let ttl_ms = ttl_ms.max(LEASE_TTL_MS_MIN);
         let session = self.file_session(cx, SessionId(id), principal, None, ttl_ms);
         Ok(Reply::LeaseGranted { session, ttl_ms })
-    }
-
-    /// Adds a session under a free id.
-    pub(crate) fn file_session(
-        &mut self,
-        cx: &mut Context<'_>,
-        id: SessionId,
-        principal: &Principal,
-        node: Option<NodeName>,
-        ttl_ms: u64,
-    ) -> SessionKey {
-        let key = SessionKey {
-            id,
-            created: self.revision_next(),
-        };
-        // Most sessions are of the same caller as the one before: keep one copy of its name.
-        let before = self.sessions.get_prev(&id).map(|(_, it)| &it.principal);
-        let principal = before.filter(|it| *it == principal).unwrap_or(principal);
-        let session = Session {
-            key,
-            ttl_ms,
-            node,
-            revoked: false,
-            directive_seq: DirectiveSeq::ZERO,
-            request_seq: 0,
-            request_outcome: None,
-            opened_at: self.cluster_time,
-            principal: principal.clone(),
-            silent_ms: None,
-        };
-        let before = self.sessions.insert(id, Arc::new(session));
-        assert!(before.is_none(), "session {id} was opened over another");
-        cx.emit(Event::SessionOpened {
-            session: key,
-            ttl_ms,
-        });
-        key
     }
 
     pub(crate) fn revoke_lease(

@@ -9,7 +9,7 @@ use quorate_types::{
     TransferMode,
 };
 
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
 use crate::operations::{Operation, Step, StepPhase};
 use crate::state::State;
 

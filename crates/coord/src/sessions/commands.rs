@@ -3,18 +3,17 @@
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, NodeAdmission, Phase, Principal, Revision, SessionId, SessionKey, TenureId, Term,
+    Cause, DirectiveSeq, NodeAdmission, NodeName, Principal, SessionId, SessionKey, Term,
 };
 
 use crate::command::validate;
+use crate::context::Context;
 use crate::event::Event;
-use crate::groups::lifecycle::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::spec::NodeSpec;
-use crate::state::{GroupId, Load, Node, Seat, Session, State};
+use crate::sessions::{Load, Node, Session};
 
-/// Events of a session that ends, beside those of its groups.
-const EVENTS_BESIDE: usize = 16;
+use crate::state::State;
 
 impl State {
     /// The session, if it lives and is not revoked.
@@ -27,13 +26,6 @@ impl State {
         } else {
             Ok(session)
         }
-    }
-
-    /// The reply of a command that took effect or had nothing to change; `apply` sets the revision.
-    pub(crate) fn done() -> Outcome {
-        Ok(Reply::Done {
-            revision: Revision::ZERO,
-        })
     }
 
     pub(crate) fn open_session(
@@ -54,13 +46,13 @@ impl State {
             }
         }
         // Leases choose their ids: skip those in use.
-        self.session_last = self.session_last.next();
-        while self.sessions.contains_key(&self.session_last) {
-            self.session_last = self.session_last.next();
+        self.sessions.last = self.sessions.last.next();
+        while self.sessions.by_id.contains_key(&self.sessions.last) {
+            self.sessions.last = self.sessions.last.next();
         }
         let key = self.file_session(
             cx,
-            self.session_last,
+            self.sessions.last,
             principal,
             node.map(|spec| spec.name.clone()),
             ttl_ms,
@@ -76,7 +68,9 @@ impl State {
                 admission,
                 load: Load::default(),
             };
-            self.nodes.insert(spec.name.clone(), Arc::new(filed));
+            self.sessions
+                .nodes
+                .insert(spec.name.clone(), Arc::new(filed));
             cx.emit(Event::NodeChanged {
                 node: spec.name.clone(),
             });
@@ -85,6 +79,47 @@ impl State {
             session: key,
             ttl_ms,
         })
+    }
+
+    /// Adds a session under a free id.
+    pub(crate) fn file_session(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: SessionId,
+        principal: &Principal,
+        node: Option<NodeName>,
+        ttl_ms: u64,
+    ) -> SessionKey {
+        let key = SessionKey {
+            id,
+            created: self.revision_next(),
+        };
+        // Most sessions are of the same caller as the one before: keep one copy of its name.
+        let before = self
+            .sessions
+            .by_id
+            .get_prev(&id)
+            .map(|(_, it)| &it.principal);
+        let principal = before.filter(|it| *it == principal).unwrap_or(principal);
+        let session = Session {
+            key,
+            ttl_ms,
+            node,
+            revoked: false,
+            directive_seq: DirectiveSeq::ZERO,
+            request_seq: 0,
+            request_outcome: None,
+            opened_at: self.cluster_time,
+            principal: principal.clone(),
+            silent_ms: None,
+        };
+        let before = self.sessions.by_id.insert(id, Arc::new(session));
+        assert!(before.is_none(), "session {id} was opened over another");
+        cx.emit(Event::SessionOpened {
+            session: key,
+            ttl_ms,
+        });
+        key
     }
 
     pub(crate) fn close_session(&mut self, cx: &mut Context<'_>, key: SessionKey) -> Outcome {
@@ -111,29 +146,6 @@ impl State {
         Self::done()
     }
 
-    pub(crate) fn vacate_tenures(
-        &mut self,
-        cx: &mut Context<'_>,
-        entry: Term,
-        stamp: Term,
-        tenures: &[TenureId],
-    ) -> Outcome {
-        if entry != stamp {
-            return Err(Rejection::StaleTerm);
-        }
-        for tenure in tenures {
-            let Some(id) = self.derived.names.get(&tenure.group).copied() else {
-                continue;
-            };
-            let group = self.by_id(id);
-            // A tenure that has ended meanwhile, for example by a release, needs no wait.
-            if group.phase == Phase::Revoking && group.tenure_key().as_ref() == Some(tenure) {
-                self.end_tenure(cx, id, Cause::WaitedOut, None);
-            }
-        }
-        Self::done()
-    }
-
     /// Ends the sessions first, then their tenures; elections follow after the command. So none of
     /// these sessions is elected, and no group is granted twice (protocol, section 4).
     pub(crate) fn end_sessions(&mut self, cx: &mut Context<'_>, keys: &[SessionKey], cause: Cause) {
@@ -144,6 +156,7 @@ impl State {
             }
             let session = self
                 .sessions
+                .by_id
                 .remove(&key.id)
                 .expect("the session was found live just above");
             // A revoked session ends by the same wait as its tenures.
@@ -163,13 +176,12 @@ impl State {
             // One key-value revision for each session that had keys, before any new election.
             self.kv.end_lease(id.0);
             self.drop_agents(cx, id);
-            // As a whole: a node may lead many groups, and stand in all.
-            let seat = self.derived.seats.remove(&id).unwrap_or_default();
-            self.vacate_seat(cx, id, &seat, cause);
+            self.vacate_seat(cx, id, cause);
             if let Some(name) = &session.node {
                 cx.notes.ended.push((name.clone(), cause));
                 self.miss_host(name);
                 let node = self
+                    .sessions
                     .nodes
                     .get_mut(name)
                     .expect("a live session's node is filed");
@@ -179,7 +191,7 @@ impl State {
                     "node {name:?} carries something without a session"
                 );
                 if node.admission == NodeAdmission::Open {
-                    self.nodes.remove(name);
+                    self.sessions.nodes.remove(name);
                 } else {
                     Arc::make_mut(node).session = None;
                 }
@@ -188,56 +200,9 @@ impl State {
         }
     }
 
-    fn vacate_seat(&mut self, cx: &mut Context<'_>, session: SessionId, seat: &Seat, cause: Cause) {
-        // In most groups one tenure ends and another begins, which adds three events and two
-        // entries to `moved`. Reserving room for all of them avoids copying these lists when 100,000
-        // groups change their leader.
-        cx.events.reserve(3 * seat.held.len() + EVENTS_BESIDE);
-        cx.moved.reserve(2 * seat.held.len());
-        for id in seat.held.iter() {
-            self.end_tenure_and(cx, id, cause, None, |group| {
-                group.remove_contender(session);
-            });
-        }
-        for id in seat.aside.iter() {
-            self.leave_aside(cx, id, session, cause);
-        }
-        for id in seat.contending.iter() {
-            // The end of its own tenure may have removed the group or the contender.
-            if self
-                .group_by(id)
-                .is_some_and(|group| group.contenders.contains_key(&session))
-            {
-                self.change(id, |group| group.remove_contender(session));
-            }
-        }
-        cx.changed |= !seat.contending.is_empty();
-    }
-
-    /// Removes a session from a poll, or as a successor.
-    pub(crate) fn leave_aside(
-        &mut self,
-        cx: &mut Context<'_>,
-        id: GroupId,
-        session: SessionId,
-        cause: Cause,
-    ) {
-        let Some(group) = self.group_by(id) else {
-            return;
-        };
-        match group.phase {
-            Phase::Polling => self.leave_poll(cx, id, session, cause),
-            Phase::Draining if group.successor().is_some_and(|s| s.session == session) => {
-                self.replace_successor(cx, id, None);
-                cx.dirty.insert(id);
-            }
-            _ => {}
-        }
-    }
-
     /// Ends somebody else's session: its tenures are revoked and waited out (protocol, section 3).
     pub(crate) fn revoke_session(&mut self, cx: &mut Context<'_>, id: SessionId) -> Outcome {
-        let Some(session) = self.sessions.get_mut(&id) else {
+        let Some(session) = self.sessions.by_id.get_mut(&id) else {
             return Err(Rejection::UnknownSession { session: id });
         };
         if session.revoked {
@@ -249,29 +214,7 @@ impl State {
         cx.emit(Event::SessionRevoked {
             session: session.key,
         });
-        let seat = self.derived.seats.get(&id).cloned().unwrap_or_default();
-        for group in seat.held.iter() {
-            match self.by_id(group).phase {
-                Phase::Preparing => self.end_tenure(cx, group, Cause::SessionRevoked, None),
-                Phase::Active | Phase::Draining => {
-                    self.revoke_tenure(cx, group, Cause::SessionRevoked);
-                }
-                Phase::Revoking => {}
-                Phase::Vacant | Phase::Polling => unreachable!("a group held has a holder"),
-            }
-        }
-        for group in seat.aside.iter() {
-            self.leave_aside(cx, group, id, Cause::SessionRevoked);
-        }
+        self.revoke_seat(cx, id);
         Self::done()
-    }
-
-    /// Ends a tenure: by revocation if it is believed, otherwise at once.
-    pub(crate) fn stop_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
-        match self.by_id(id).phase {
-            Phase::Vacant | Phase::Revoking => {}
-            Phase::Polling | Phase::Preparing => self.end_tenure(cx, id, cause, None),
-            Phase::Active | Phase::Draining => self.revoke_tenure(cx, id, cause),
-        }
     }
 }

@@ -186,11 +186,11 @@ impl State {
             }
             RequestKey::Caller(id) => {
                 let now = self.cluster_time;
-                self.dedup.forget_old(now);
-                if let Some(outcome) = self.dedup.outcome(*id) {
+                self.sessions.dedup.forget_old(now);
+                if let Some(outcome) = self.sessions.dedup.outcome(*id) {
                     return Recall::Answer(outcome.clone());
                 }
-                match self.dedup.make_room(now) {
+                match self.sessions.dedup.make_room(now) {
                     Ok(()) => Recall::New,
                     Err(full) => Recall::Answer(Err(full)),
                 }
@@ -206,6 +206,7 @@ impl State {
                 if self.live(*session).is_some() {
                     let found = self
                         .sessions
+                        .by_id
                         .get_mut(&session.id)
                         .expect("the session was found live just above");
                     let found = Arc::make_mut(found);
@@ -213,7 +214,10 @@ impl State {
                     found.request_outcome = Some(Arc::new(outcome.clone()));
                 }
             }
-            RequestKey::Caller(id) => self.dedup.remember(self.cluster_time, *id, outcome),
+            RequestKey::Caller(id) => self
+                .sessions
+                .dedup
+                .remember(self.cluster_time, *id, outcome),
         }
     }
 }

@@ -51,6 +51,7 @@ impl State {
         }
         let session = self
             .sessions
+            .by_id
             .get_mut(&key.id)
             .expect("the session was found live just above");
         let silent_ms = left_ms.map(|left_ms| left_ms.min(session.ttl_ms));

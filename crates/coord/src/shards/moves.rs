@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use quorate_types::{ClusterTime, GroupName, NodeAdmission, NodeName, Phase, TransferMode};
 
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
+use crate::groups::GroupId;
 use crate::shards::placement::{Place, Placed, place};
 use crate::shards::{Replica, ReplicaPhase, Shard};
-use crate::state::{GroupId, State};
+use crate::state::State;
 
 /// A replica that loads for longer is stuck: its node may load others meanwhile.
 pub(crate) const STUCK_MS: u64 = 60_000;

@@ -8,10 +8,11 @@ use quorate_types::{
 };
 
 use crate::command::validate::within;
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
+use crate::groups::GroupId;
 use crate::reply::{Outcome, Rejection};
 use crate::shards::{REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardSet, cannot};
-use crate::state::{GroupId, State};
+use crate::state::State;
 
 fn check_spec(spec: &ShardSpec) -> Result<(), Rejection> {
     within("the number of replicas", spec.replicas, 1, REPLICAS_MAX)?;
@@ -82,7 +83,7 @@ impl State {
                 merges_into: None,
                 changed: self.revision_next(),
             };
-            let id = self.derived.names.get(name).copied();
+            let id = self.group_id(name);
             self.file_shard(id.expect("its group was created just above"), shard);
         }
         Self::done()
@@ -261,7 +262,7 @@ impl State {
         }
         let number = set.last + 1;
         let upper = shard_name(&shard.set, number);
-        self.create_groups(cx, &[(upper, set.spec.group.clone())])?;
+        self.create_groups(cx, &[(upper.clone(), set.spec.group.clone())])?;
         let since = self.cluster_time;
         let mut new = Shard {
             slots: Slots {
@@ -276,7 +277,10 @@ impl State {
         for replica in &mut new.replicas {
             replica.phase = ReplicaPhase::Loading { since };
         }
-        self.file_shard(self.group_last, new);
+        let created = self
+            .group_id(&upper)
+            .expect("its group was created just above");
+        self.file_shard(created, new);
         self.edit_shard(cx, id, |shard| {
             shard.slots.to = middle;
             shard.load = (shard.load / 2).max(1);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_types::{GroupName, NodeName, Phase, ReplicaStatus, ShardMove, ShardOrder};
 
-use crate::groups::lifecycle::Context;
+use crate::context::Context;
 use crate::reply::Rejection;
 use crate::shards::{Replica, ReplicaPhase, Shard};
 use crate::state::State;
@@ -22,10 +22,10 @@ impl State {
     /// How a shard's replica stands, for people.
     #[must_use]
     pub fn replica_status(&self, shard: &GroupName, replica: &Replica) -> ReplicaStatus {
-        let Some(id) = self.derived.names.get(shard) else {
+        let Some(id) = self.group_id(shard) else {
             return ReplicaStatus::Away;
         };
-        let group = self.by_id(*id);
+        let group = self.by_id(id);
         let leads = matches!(group.phase, Phase::Active | Phase::Draining);
         let tenure = group.tenure.as_ref().filter(|_| leads);
         if tenure.and_then(|tenure| tenure.node.as_ref()) == Some(&replica.node) {
@@ -35,7 +35,7 @@ impl State {
             ReplicaPhase::Surplus | ReplicaPhase::Leaving => ReplicaStatus::Leaving,
             ReplicaPhase::Planned => ReplicaStatus::Planned,
             _ if self.is_away(&replica.node) => ReplicaStatus::Away,
-            _ if self.is_replica_ready(*id, &replica.node) => ReplicaStatus::Ready,
+            _ if self.is_replica_ready(id, &replica.node) => ReplicaStatus::Ready,
             _ => ReplicaStatus::Loading,
         }
     }

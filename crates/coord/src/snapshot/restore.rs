@@ -7,15 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_types::{
-    Cause, ClusterTime, DriftBound, GroupKey, NodeAdmission, Phase, Predecessor, Revision,
-    SessionId,
-};
+use quorate_types::{DriftBound, Revision};
 
-use crate::groups::alike::Alike;
-use crate::groups::group::{Group, GroupBody};
-use crate::groups::keys::GROUP_KEYS_PREFIX;
-use crate::groups::spread::{Balance, Sweep};
 use crate::kv::commands::Alarms;
 use crate::state::State;
 
@@ -61,11 +54,11 @@ impl State {
             .as_nanos()
             .div_ceil(1_000_000);
         let wait_ms = u64::try_from(wait).unwrap_or(u64::MAX);
-        self.granting_from = self.cluster_time.plus_ms(wait_ms);
+        let granting_from = self.cluster_time.plus_ms(wait_ms);
         self.revision = Revision(self.revision.0 + RESTORE_RAISE);
         // First, because everything written below belongs to the new history.
         self.kv.raise(RESTORE_RAISE);
-        self.void_groups();
+        self.void_groups(granting_from);
         self.end_bound_sessions();
         self.forget_marks();
         // These are about the old cluster's servers and tenures.
@@ -74,77 +67,9 @@ impl State {
         self.record = Arc::new(self.record.of_new_cluster());
         self.operations = Arc::new(self.operations.restored());
         self.shards = Arc::new(self.shards.restored(self.cluster_time));
-        self.balance = Balance::default();
-        self.sweep = Sweep::default();
+
         self.rebuild();
         self.write_all_group_keys();
         self
     }
-
-    /// Until this cluster time no group gets a leader.
-    #[must_use]
-    pub fn granting_from(&self) -> ClusterTime {
-        self.granting_from
-    }
-
-    /// Ends revoked sessions, and those whose owners may believe in tenures.
-    fn end_bound_sessions(&mut self) {
-        let is_bound = |id: &SessionId| {
-            let session = self.session(*id).expect("a listed session exists");
-            session.node.is_some() || session.revoked
-        };
-        let over: Vec<SessionId> = self.sessions.keys().copied().filter(is_bound).collect();
-        for id in over {
-            self.sessions.remove(&id);
-            self.kv.end_lease(id.0);
-        }
-        for (name, mut node) in std::mem::take(&mut self.nodes) {
-            if node.admission != NodeAdmission::Open {
-                Arc::make_mut(&mut node).session = None;
-                self.nodes.insert(name, node);
-            }
-        }
-    }
-
-    fn void_groups(&mut self) {
-        let created = self.revision;
-        let mut alike = Alike::default();
-        for group in self.groups.clone().iter() {
-            let id = group.id;
-            if group.deleting {
-                let change = (group.key.name.clone(), None);
-                self.kv.write_own(GROUP_KEYS_PREFIX, vec![change]);
-                self.groups.remove(id);
-            } else {
-                let mut body = GroupBody::clone(&group.body);
-                void(&mut body, created);
-                // A new incarnation, so that no tenure of the lost history is taken for one of this
-                // group.
-                let name = group.key.name.clone();
-                let key = GroupKey { name, created };
-                let body = alike.share(body);
-                self.groups.insert(id, Arc::new(Group { id, key, body }));
-            }
-        }
-    }
-}
-
-fn void(group: &mut GroupBody, created: Revision) {
-    group.spec_revision = created;
-    group.phase = Phase::Vacant;
-    let holder_last = group.tenure.take().filter(|t| t.activated_at.is_some());
-    if let Some(node) = holder_last.and_then(|tenure| tenure.node.clone()) {
-        group.holder_last = Some(node);
-    }
-    group.contenders.clear();
-    group.pending = None;
-    group.wake = None;
-    group.preempting = false;
-    group.heir = None;
-    // Even if the last known tenure was released: a lost one may have acknowledged more.
-    group.predecessor = Some(Predecessor {
-        number: group.number_last,
-        outcome: Cause::Expired,
-        position: group.required,
-    });
 }

@@ -327,7 +327,7 @@ fn groups_that_went_through_the_same_share_a_body_even_after_a_restart() {
     }
     w.expire(&sessions[..1]);
     let bodies = |state: &State| {
-        let groups = state.groups.iter();
+        let groups = state.groups();
         let bodies: BTreeSet<_> = groups.map(|group| Arc::as_ptr(&group.body)).collect();
         bodies.len()
     };

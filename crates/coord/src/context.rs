@@ -1,0 +1,60 @@
+//! Scratch data of one apply, which all subsystems add to.
+
+use std::sync::Arc;
+
+use quorate_types::{DirectiveKind, GroupName};
+
+use crate::audit::Notes;
+use crate::event::Event;
+use crate::groups::GroupId;
+use crate::groups::set::GroupSet;
+
+/// What one apply collects.
+pub(crate) struct Context<'a> {
+    /// Its events.
+    pub(crate) events: &'a mut Vec<Event>,
+    /// Whether client-visible state changed since the last revision.
+    pub(crate) changed: bool,
+    /// Groups to settle.
+    pub(crate) dirty: GroupSet,
+    /// Groups that got an heir, to be settled first.
+    pub(crate) heirs: Vec<GroupId>,
+    /// Groups whose keys are to be written.
+    pub(crate) moved: Vec<GroupId>,
+    /// Groups whose keys are to be deleted.
+    pub(crate) gone: Vec<GroupName>,
+    /// Whether operations changed, so that their next steps may begin.
+    pub(crate) drives: bool,
+    /// The kind of the last directive.
+    directed: Option<Arc<DirectiveKind>>,
+    /// For the record, beside the events.
+    pub(crate) notes: Notes,
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn new(events: &'a mut Vec<Event>) -> Self {
+        Self {
+            events,
+            changed: false,
+            dirty: GroupSet::default(),
+            heirs: Vec::new(),
+            moved: Vec::new(),
+            gone: Vec::new(),
+            drives: false,
+            directed: None,
+            notes: Notes::default(),
+        }
+    }
+
+    /// Shares the kind of the last directive, if this is the same.
+    pub(crate) fn share(&mut self, kind: DirectiveKind) -> Arc<DirectiveKind> {
+        let last = self.directed.take().filter(|last| **last == kind);
+        let shared = last.unwrap_or_else(|| Arc::new(kind));
+        Arc::clone(self.directed.insert(shared))
+    }
+
+    pub(crate) fn emit(&mut self, event: Event) {
+        self.changed = true;
+        self.events.push(event);
+    }
+}

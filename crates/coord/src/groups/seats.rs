@@ -1,0 +1,130 @@
+//! What the end or the revocation of a session does to the groups that it takes part in.
+
+use quorate_types::{Cause, Phase, SessionId, TenureId, Term};
+
+use crate::context::Context;
+use crate::groups::GroupId;
+use crate::reply::{Outcome, Rejection};
+use crate::state::State;
+
+/// Events of a session that ends, beside those of its groups.
+const EVENTS_BESIDE: usize = 16;
+
+impl State {
+    pub(crate) fn vacate_seat(&mut self, cx: &mut Context<'_>, session: SessionId, cause: Cause) {
+        // As a whole: a node may lead many groups, and stand in all.
+        let seat = self
+            .groups
+            .derived
+            .seats
+            .remove(&session)
+            .unwrap_or_default();
+        // In most groups one tenure ends and another begins, which adds three events and two
+        // entries to `moved`. Reserving room for all of them avoids copying these lists when 100,000
+        // groups change their leader.
+        cx.events.reserve(3 * seat.held.len() + EVENTS_BESIDE);
+        cx.moved.reserve(2 * seat.held.len());
+        for id in seat.held.iter() {
+            self.end_tenure_and(cx, id, cause, None, |group| {
+                group.remove_contender(session);
+            });
+        }
+        for id in seat.aside.iter() {
+            self.leave_aside(cx, id, session, cause);
+        }
+        for id in seat.contending.iter() {
+            // The end of its own tenure may have removed the group or the contender.
+            if self
+                .group_by(id)
+                .is_some_and(|group| group.contenders.contains_key(&session))
+            {
+                self.change(id, |group| group.remove_contender(session));
+            }
+        }
+        cx.changed |= !seat.contending.is_empty();
+    }
+
+    /// Removes a session from a poll, or as a successor.
+    pub(crate) fn leave_aside(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        session: SessionId,
+        cause: Cause,
+    ) {
+        let Some(group) = self.group_by(id) else {
+            return;
+        };
+        match group.phase {
+            Phase::Polling => self.leave_poll(cx, id, session, cause),
+            Phase::Draining if group.successor().is_some_and(|s| s.session == session) => {
+                self.replace_successor(cx, id, None);
+                cx.dirty.insert(id);
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) fn vacate_tenures(
+        &mut self,
+        cx: &mut Context<'_>,
+        entry: Term,
+        stamp: Term,
+        tenures: &[TenureId],
+    ) -> Outcome {
+        if entry != stamp {
+            return Err(Rejection::StaleTerm);
+        }
+        for tenure in tenures {
+            let Some(id) = self.groups.derived.names.get(&tenure.group).copied() else {
+                continue;
+            };
+            let group = self.by_id(id);
+            // A tenure that has ended meanwhile, for example by a release, needs no wait.
+            if group.phase == Phase::Revoking && group.tenure_key().as_ref() == Some(tenure) {
+                self.end_tenure(cx, id, Cause::WaitedOut, None);
+            }
+        }
+        Self::done()
+    }
+
+    /// Ends a tenure: by revocation if it is believed, otherwise at once.
+    pub(crate) fn stop_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
+        match self.by_id(id).phase {
+            Phase::Vacant | Phase::Revoking => {}
+            Phase::Polling | Phase::Preparing => self.end_tenure(cx, id, cause, None),
+            Phase::Active | Phase::Draining => self.revoke_tenure(cx, id, cause),
+        }
+    }
+
+    /// Revokes the tenures of a revoked session, and takes it out of polls and handovers.
+    pub(crate) fn revoke_seat(&mut self, cx: &mut Context<'_>, id: SessionId) {
+        let seat = self
+            .groups
+            .derived
+            .seats
+            .get(&id)
+            .cloned()
+            .unwrap_or_default();
+        for group in seat.held.iter() {
+            match self.by_id(group).phase {
+                Phase::Preparing => self.end_tenure(cx, group, Cause::SessionRevoked, None),
+                Phase::Active | Phase::Draining => {
+                    self.revoke_tenure(cx, group, Cause::SessionRevoked);
+                }
+                Phase::Revoking => {}
+                Phase::Vacant | Phase::Polling => unreachable!("a group held has a holder"),
+            }
+        }
+        for group in seat.aside.iter() {
+            self.leave_aside(cx, group, id, Cause::SessionRevoked);
+        }
+    }
+
+    /// In how many groups a session takes part, counting each role.
+    pub(crate) fn seat_size(&self, session: SessionId) -> usize {
+        self.groups.derived.seats.get(&session).map_or(0, |seat| {
+            seat.held.len() + seat.aside.len() + seat.contending.len()
+        })
+    }
+}

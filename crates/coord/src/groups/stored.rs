@@ -1,0 +1,310 @@
+//! Groups in snapshots: their stored parts, the checks on loading, and what a restore voids.
+
+use std::sync::Arc;
+
+use quorate_types::{
+    Cause, ClusterTime, FaultReport, GroupKey, Phase, Predecessor, REASON_BYTES_MAX, Revision,
+    SessionId,
+};
+use serde::Deserializer;
+
+use super::alike::Alike;
+use super::depose::REPORTS_KEPT_MAX;
+use super::group::{COOLDOWNS_MAX, Group, GroupBody, HISTORY_MAX, Tenure};
+use super::keys::GROUP_KEYS_PREFIX;
+use super::map::GroupMap;
+use super::spread::{Balance, Sweep};
+use super::{GroupId, GroupStore};
+use crate::snapshot::{bounded, ensure};
+use crate::state::State;
+
+/// The stored fields. The format interleaves them with those of the sessions.
+type Parts = (GroupId, GroupMap, Balance, Sweep, ClusterTime);
+
+impl GroupStore {
+    pub(crate) fn into_parts(self) -> Parts {
+        (
+            self.last,
+            self.by_id,
+            self.balance,
+            self.sweep,
+            self.granting_from,
+        )
+    }
+
+    /// The indexes are empty until [`State::rebuild`].
+    pub(crate) fn from_parts((last, by_id, balance, sweep, granting_from): Parts) -> Self {
+        Self {
+            last,
+            by_id,
+            balance,
+            sweep,
+            granting_from,
+            ..Self::default()
+        }
+    }
+}
+
+/// Reads the groups. Those that are alike share what is equal again.
+pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<GroupMap, D::Error> {
+    fn share<T: PartialEq>(last: &mut Arc<T>, own: &mut Arc<T>) {
+        if last == own {
+            own.clone_from(last);
+        } else {
+            last.clone_from(own);
+        }
+    }
+    let mut spec = Arc::default();
+    let mut configuration = Arc::default();
+    let mut alike = Alike::default();
+    bounded::read(
+        from,
+        |groups: &mut GroupMap, id: GroupId, mut group: Group| {
+            let mut body = Arc::unwrap_or_clone(group.body);
+            share(&mut spec, &mut body.spec);
+            for (_, contender) in body.contenders.iter_mut() {
+                share(&mut configuration, &mut contender.configuration);
+            }
+            if let Some(tenure) = body.tenure_mut() {
+                share(&mut configuration, &mut tenure.configuration);
+            }
+            body.fit();
+            group.body = alike.share(body);
+            groups.insert(id, Arc::new(group));
+        },
+    )
+}
+
+impl State {
+    /// Asserts that indexes and loads match the data that they are derived from.
+    pub(crate) fn assert_indexes(&self) {
+        let mut twin = self.clone();
+        twin.rebuild();
+        assert!(
+            twin.groups.derived == self.groups.derived,
+            "an index differs: {:?} rebuilt, {:?} kept",
+            twin.groups.derived,
+            self.groups.derived
+        );
+        assert!(
+            twin.sessions == self.sessions,
+            "a load or the index of requests differs: {:?} rebuilt, {:?} kept",
+            twin.sessions,
+            self.sessions
+        );
+    }
+
+    pub(crate) fn check_groups(&self) -> Result<(), String> {
+        for group in self.groups.by_id.iter() {
+            let id = group.id;
+            let is_filed = self
+                .groups
+                .by_id
+                .get(id)
+                .is_some_and(|it| it.key == group.key);
+            ensure(is_filed && id <= self.groups.last, || {
+                format!("group {id:?} is misfiled")
+            })?;
+            self.check_group(group)
+                .map_err(|why| format!("group {:?}: {why}", group.key.name))?;
+        }
+        Ok(())
+    }
+
+    /// Whether each group has a name of its own, as the index by name shows.
+    pub(crate) fn check_names(&self) -> Result<(), String> {
+        let (names, groups) = (self.groups.derived.names.len(), self.groups.by_id.len());
+        ensure(names == groups, || {
+            format!("{groups} groups have {names} names")
+        })
+    }
+
+    fn check_group(&self, group: &Group) -> Result<(), String> {
+        ensure(
+            group.key.created <= group.spec_revision && group.spec_revision <= self.revision,
+            || "created or changed in the future".into(),
+        )?;
+        ensure(group.history.len() <= HISTORY_MAX, || {
+            "its history is too long".into()
+        })?;
+        ensure(group.cooldowns.len() <= COOLDOWNS_MAX, || {
+            "it remembers too many failures".into()
+        })?;
+        ensure(
+            group.history.iter().all(|past| {
+                let is_short = |report: &FaultReport| report.reason.len() <= REASON_BYTES_MAX;
+                past.reports.len() <= REPORTS_KEPT_MAX && past.reports.iter().all(is_short)
+            }),
+            || "it remembers too much of reports".into(),
+        )?;
+        ensure(group.heir.is_none(), || "an heir outlived its apply".into())?;
+        ensure(!group.deleting || group.phase == Phase::Revoking, || {
+            "it should be gone".into()
+        })?;
+        ensure(!group.preempting || group.phase == Phase::Active, || {
+            "preempted while not active".into()
+        })?;
+        ensure(group.token_last.0 <= self.revision.0, || {
+            "its token is of the future".into()
+        })?;
+        for session in group.contenders.keys() {
+            let found = self
+                .session(*session)
+                .ok_or_else(|| format!("contender {session} is gone"))?;
+            ensure(found.node.is_some(), || {
+                format!("contender {session} is no node")
+            })?;
+        }
+        let Some(tenure) = &group.tenure else {
+            return ensure(group.phase == Phase::Vacant, || {
+                format!("{:?} without a tenure", group.phase)
+            });
+        };
+        ensure(group.phase != Phase::Vacant, || {
+            "vacant with a tenure".into()
+        })?;
+        ensure(
+            tenure.number == group.number_last && tenure.token == group.token_last,
+            || "its tenure is old".into(),
+        )?;
+        ensure(
+            tenure.successor.is_none() || group.phase == Phase::Draining,
+            || "a successor while not draining".into(),
+        )?;
+        ensure(
+            tenure.asked.is_empty() == (group.phase != Phase::Polling),
+            || "asked while not polling, or not".into(),
+        )?;
+        let is_deadlined = matches!(
+            group.phase,
+            Phase::Polling | Phase::Preparing | Phase::Draining
+        );
+        ensure(tenure.deadline.is_some() == is_deadlined, || {
+            format!("{:?} with a wrong deadline", group.phase)
+        })?;
+        let was_active = matches!(
+            group.phase,
+            Phase::Active | Phase::Draining | Phase::Revoking
+        );
+        ensure(tenure.activated_at.is_some() == was_active, || {
+            format!("{:?} but wrongly activated", group.phase)
+        })?;
+        for session in tenure.asked.keys() {
+            self.check_part(group, *session)?;
+        }
+        check_reports(group, tenure)?;
+        if let Some(successor) = &tenure.successor {
+            self.check_part(group, successor.session)?;
+            let found = self
+                .session(successor.session)
+                .and_then(|s| s.node.as_ref());
+            ensure(found == Some(&successor.node), || {
+                "its successor is of another node".into()
+            })?;
+        }
+        match (group.phase, tenure.holder) {
+            (Phase::Polling, None) => Ok(()),
+            (Phase::Polling, Some(_)) | (_, None) => {
+                Err(format!("{:?} with a wrong holder", group.phase))
+            }
+            (phase, Some(holder)) => {
+                let found = self
+                    .session(holder)
+                    .ok_or_else(|| format!("its holder {holder} is gone"))?;
+                ensure(found.node.is_some() && found.node == tenure.node, || {
+                    "its holder is of another node".into()
+                })?;
+                ensure(group.contenders.contains_key(&holder), || {
+                    "its holder does not stand".into()
+                })?;
+                ensure(!found.revoked || phase == Phase::Revoking, || {
+                    "its holder's session is revoked".into()
+                })
+            }
+        }
+    }
+
+    fn check_part(&self, group: &Group, session: SessionId) -> Result<(), String> {
+        let found = self
+            .session(session)
+            .ok_or_else(|| format!("session {session} takes part and is gone"))?;
+        ensure(!found.revoked, || {
+            format!("session {session} takes part and is revoked")
+        })?;
+        ensure(group.contenders.contains_key(&session), || {
+            format!("session {session} takes part and does not stand")
+        })
+    }
+
+    /// Voids all tenures, for a restore. No group gets a leader before `granting_from`.
+    pub(crate) fn void_groups(&mut self, granting_from: ClusterTime) {
+        self.groups.granting_from = granting_from;
+        self.groups.balance = Balance::default();
+        self.groups.sweep = Sweep::default();
+        let created = self.revision;
+        let mut alike = Alike::default();
+        for group in self.groups.by_id.clone().iter() {
+            let id = group.id;
+            if group.deleting {
+                let change = (group.key.name.clone(), None);
+                self.kv.write_own(GROUP_KEYS_PREFIX, vec![change]);
+                self.groups.by_id.remove(id);
+            } else {
+                let mut body = GroupBody::clone(&group.body);
+                void(&mut body, created);
+                // A new incarnation, so that no tenure of the lost history is taken for one of this
+                // group.
+                let name = group.key.name.clone();
+                let key = GroupKey { name, created };
+                let body = alike.share(body);
+                self.groups
+                    .by_id
+                    .insert(id, Arc::new(Group { id, key, body }));
+            }
+        }
+    }
+}
+
+fn check_reports(group: &Group, tenure: &Tenure) -> Result<(), String> {
+    ensure(
+        tenure.reports.is_empty() || tenure.activated_at.is_some(),
+        || "who does not lead is reported".into(),
+    )?;
+    let is_deposed = tenure.revoked_for == Some(Cause::Deposed);
+    ensure(!is_deposed || !tenure.reports.is_empty(), || {
+        "its holder was deposed by nobody".into()
+    })?;
+    for (session, report) in tenure.reports.iter() {
+        let is_by_another = report.session == *session && tenure.holder != Some(*session);
+        ensure(is_by_another, || format!("report of {session} is misfiled"))?;
+        // While revoking, the reports are a record: their contenders may have left.
+        let stands = group.contenders.contains_key(session);
+        ensure(stands || group.phase == Phase::Revoking, || {
+            format!("session {session} reports and does not stand")
+        })?;
+        ensure(report.reason.len() <= REASON_BYTES_MAX, || {
+            format!("the reason of {session} is too long")
+        })?;
+    }
+    Ok(())
+}
+
+fn void(group: &mut GroupBody, created: Revision) {
+    group.spec_revision = created;
+    group.phase = Phase::Vacant;
+    let holder_last = group.tenure.take().filter(|t| t.activated_at.is_some());
+    if let Some(node) = holder_last.and_then(|tenure| tenure.node.clone()) {
+        group.holder_last = Some(node);
+    }
+    group.contenders.clear();
+    group.pending = None;
+    group.wake = None;
+    group.preempting = false;
+    group.heir = None;
+    // Even if the last known tenure was released: a lost one may have acknowledged more.
+    group.predecessor = Some(Predecessor {
+        number: group.number_last,
+        outcome: Cause::Expired,
+        position: group.required,
+    });
+}

@@ -1,0 +1,123 @@
+//! Sessions in snapshots: their stored parts, the checks on loading, and what a restore ends.
+
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use quorate_types::{NodeAdmission, NodeName, SessionId};
+
+use super::dedup::Dedup;
+use super::spec::LEASE_ID_MAX;
+use super::{Load, Node, Session, SessionStore};
+use crate::snapshot::ensure;
+use crate::state::State;
+
+/// The stored fields. The format interleaves them with those of the groups.
+type Parts = (
+    SessionId,
+    OrdMap<SessionId, Arc<Session>>,
+    OrdMap<NodeName, Arc<Node>>,
+    Dedup,
+);
+
+impl SessionStore {
+    pub(crate) fn into_parts(self) -> Parts {
+        (self.last, self.by_id, self.nodes, self.dedup)
+    }
+
+    pub(crate) fn from_parts((last, by_id, nodes, dedup): Parts) -> Self {
+        Self {
+            last,
+            by_id,
+            nodes,
+            dedup,
+        }
+    }
+
+    /// Rebuilds the index of requests, and zeroes the nodes' loads for the groups to count again.
+    pub(crate) fn reset_derived(&mut self) {
+        self.dedup.rebuild();
+        for (name, mut node) in std::mem::take(&mut self.nodes) {
+            Arc::make_mut(&mut node).load = Load::default();
+            self.nodes.insert(name, node);
+        }
+    }
+
+    pub(crate) fn check_requests(&self) -> Result<(), String> {
+        self.dedup.check()
+    }
+}
+
+impl State {
+    pub(crate) fn check_sessions(&self) -> Result<(), String> {
+        for (id, session) in &self.sessions.by_id {
+            // Native sessions are numbered up to `last`; leases may have any id.
+            let is_numbered = *id <= self.sessions.last;
+            let may_choose = session.node.is_none() && (1..=LEASE_ID_MAX).contains(&id.0);
+            ensure(session.key.id == *id && (is_numbered || may_choose), || {
+                format!("session {id} is misfiled")
+            })?;
+            ensure(session.key.created <= self.revision, || {
+                format!("session {id} was opened in the future")
+            })?;
+            ensure(
+                session
+                    .silent_ms
+                    .is_none_or(|left_ms| left_ms <= session.ttl_ms && !session.revoked),
+                || format!("session {id} is wrongly marked as silent"),
+            )?;
+            if let Some(name) = &session.node {
+                let node = self
+                    .sessions
+                    .nodes
+                    .get(name)
+                    .ok_or_else(|| format!("session {id} names no node {name:?}"))?;
+                ensure(node.session == Some(*id), || {
+                    format!("node {name:?} is not session {id}'s")
+                })?;
+            }
+        }
+        for (name, node) in &self.sessions.nodes {
+            ensure(node.spec.name == *name && node.spec.weight >= 1, || {
+                format!("node {name:?} is misfiled")
+            })?;
+            match node.session {
+                None => ensure(node.admission != NodeAdmission::Open, || {
+                    format!("node {name:?} is kept for nothing")
+                })?,
+                Some(id) => {
+                    let session = self.sessions.by_id.get(&id);
+                    ensure(
+                        session.is_some_and(|s| s.node.as_ref() == Some(name)),
+                        || format!("node {name:?} is not live under {id}"),
+                    )?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends revoked sessions, and those whose owners may believe in tenures.
+    pub(crate) fn end_bound_sessions(&mut self) {
+        let is_bound = |id: &SessionId| {
+            let session = self.session(*id).expect("a listed session exists");
+            session.node.is_some() || session.revoked
+        };
+        let over: Vec<SessionId> = self
+            .sessions
+            .by_id
+            .keys()
+            .copied()
+            .filter(is_bound)
+            .collect();
+        for id in over {
+            self.sessions.by_id.remove(&id);
+            self.kv.end_lease(id.0);
+        }
+        for (name, mut node) in std::mem::take(&mut self.sessions.nodes) {
+            if node.admission != NodeAdmission::Open {
+                Arc::make_mut(&mut node).session = None;
+                self.sessions.nodes.insert(name, node);
+            }
+        }
+    }
+}
