@@ -6,9 +6,12 @@
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the report")]
 
 mod commands;
+mod every_command;
+mod level2;
 mod messages;
 mod states;
 mod values;
+mod variants;
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -55,17 +58,23 @@ fn unhex(text: &str) -> Vec<u8> {
         .collect()
 }
 
-/// The golden bytes of that name. With `UPDATE_EXPECT=1`, writes them first if they are missing.
-fn golden(name: &str, written: &[u8]) -> Vec<u8> {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/golden")
-        .join(format!("{name}.hex"));
+fn golden_folder() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden")
+}
+
+/// Reads a golden file. With `UPDATE_EXPECT=1`, writes it first if it is missing.
+fn golden_text(file: &str, written: &str) -> String {
+    let path = golden_folder().join(file);
     if !path.exists() && std::env::var_os("UPDATE_EXPECT").is_some() {
-        std::fs::write(&path, hex(written)).unwrap();
+        std::fs::write(&path, written).unwrap();
     }
-    let text = std::fs::read_to_string(&path)
-        .unwrap_or_else(|error| panic!("read {}: {error}", path.display()));
-    unhex(&text)
+    std::fs::read_to_string(&path)
+        .unwrap_or_else(|error| panic!("read {}: {error}", path.display()))
+}
+
+/// The golden bytes of that name.
+fn golden(name: &str, written: &[u8]) -> Vec<u8> {
+    unhex(&golden_text(&format!("{name}.hex"), &hex(written)))
 }
 
 #[test]
