@@ -54,8 +54,7 @@ impl State {
         }
         assert!(
             !cx.changed && cx.dirty.is_empty() && cx.moved.is_empty() && cx.gone.is_empty(),
-            "a refused command had an effect: {:?}",
-            envelope.command
+            "a refused command had an effect"
         );
         if let Ok(
             Reply::Done { revision }

@@ -21,6 +21,8 @@ use crate::witness::bare;
 #[derive(Debug)]
 pub(crate) struct Applied {
     pub(crate) index: LogIndex,
+    /// Whether the state is working on the entry after it. Only a panic leaves this set.
+    pub(crate) is_applying: bool,
     /// The committed large entry after it that another thread is applying, and since when.
     pub(crate) under_way: Option<(LogPosition, Time)>,
     /// The entry after it, if it is applied before it is known to be committed.
@@ -50,6 +52,7 @@ impl Applied {
     pub(crate) fn from_snapshot(index: LogIndex) -> Self {
         Self {
             index,
+            is_applying: false,
             under_way: None,
             ahead: None,
             looked_at: index,
@@ -82,6 +85,15 @@ impl Applied {
 }
 
 impl Replica {
+    /// After a panic in [`step`](Self::step): the entry that was being applied, if any. The replica
+    /// must not be stepped again.
+    #[must_use]
+    pub fn interrupted_entry(&self) -> Option<Entry<Envelope>> {
+        let next = self.applied.index.next();
+        let entry = || self.consensus.entries(next, next)[0].clone();
+        self.applied.is_applying.then(entry)
+    }
+
     /// Applies committed entries, up to a large one that another thread has to apply. Answers the
     /// calls that waited for them.
     pub(crate) fn apply_committed(&mut self, now: Time, out: &mut Vec<Output>) {
@@ -95,7 +107,9 @@ impl Replica {
             let next = self.applied.index.next();
             let entry = self.consensus.entries(next, next)[0].clone();
             assert_eq!(entry.index, next, "committed entries are applied in order");
+            self.applied.is_applying = true;
             self.apply_entry(now, &entry, out);
+            self.applied.is_applying = false;
         }
         self.answer_unmarked(through, out);
         self.answer_reads(out);
@@ -187,6 +201,7 @@ impl Replica {
             Body::OwnTerm | Body::Configuration(_) => TraceId::default(),
         };
         self.applied.index = entry.index;
+        self.applied.is_applying = false;
         self.applied.unpublished.push(AppliedEntry {
             index: entry.index,
             term: entry.term,

@@ -29,6 +29,12 @@ impl LargeEntry {
         self.entry.index
     }
 
+    /// The log entry.
+    #[must_use]
+    pub fn entry(&self) -> &Entry<Envelope> {
+        &self.entry
+    }
+
     fn of(entry: &Entry<Envelope>, state: &State) -> Box<Self> {
         Box::new(Self {
             entry: entry.clone(),
@@ -92,7 +98,10 @@ impl Replica {
             return;
         };
         let most = self.config.apply_effort_max;
-        if self.state.effort(envelope, most.saturating_add(1)) > most {
+        self.applied.is_applying = true;
+        let effort = self.state.effort(envelope, most.saturating_add(1));
+        self.applied.is_applying = false;
+        if effort > most {
             self.applied.ahead = Some(Ahead {
                 at: entry.position(),
                 result: None,

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use quorate_storage::StorageError;
 use tokio::sync::watch;
 
+use crate::entry_label::EntryLabel;
+
 /// Why a running server stopped. All reasons except `Asked` end the process with a failure.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StopReason {
@@ -24,6 +26,9 @@ pub enum StopReason {
         /// Which thread.
         thread: &'static str,
     },
+    /// Applying a log entry panicked: a bug in Quorate, which may stop every server at each start.
+    #[error("applying {0} panicked")]
+    ApplyPanicked(EntryLabel),
 }
 
 impl StopReason {
@@ -45,6 +50,9 @@ impl StopReason {
                 quorate_consensus::FatalError::StateDiffers { .. }
                 | quorate_consensus::FatalError::NoMajorityState { .. },
             ) => Some(quorate_storage::STATE_DIFFERS),
+            Self::ApplyPanicked(_) => Some(
+                "keep the data directory and report this bug; if most servers stop at this entry, start a fixed release, or drop the entry with `quorate recover --stop-before INDEX`: see docs/operating/apply-panic.md",
+            ),
             Self::Asked | Self::Panicked { .. } => None,
         }
     }

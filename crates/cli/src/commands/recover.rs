@@ -1,4 +1,5 @@
-//! `quorate recover`: saves the state on one survivor's disk after a majority is lost for good.
+//! `quorate recover`: saves the state on one survivor's disk after a majority is lost for good, or
+//! before an entry that the servers cannot apply.
 //!
 //! Works offline. `quorate snapshot restore` turns the file into a new cluster with a new epoch:
 //! numbers continue far above the old ones, no tenure survives, and nobody leads before all old
@@ -9,10 +10,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_client::api::ServerStatus;
-use quorate_server::Rescued;
+use quorate_server::{BootError, Dropped, Rescued};
+use quorate_types::LogIndex;
 use serde::Serialize;
 use tokio::net::TcpStream;
 
+use crate::commands::moves::human;
 use crate::commands::snapshot::Aside;
 use crate::commands::status::ask_at;
 use crate::context::Context;
@@ -26,11 +29,14 @@ pub(crate) struct RecoverArgs {
     /// Data directory of a stopped member. Choose the survivor with the highest term, then entry.
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
+    /// Drop this log entry and all later ones, for example because applying it panics.
+    #[arg(long, value_name = "INDEX", value_parser = clap::value_parser!(u64).range(2..))]
+    stop_before: Option<u64>,
     /// File to write; without it, only show what the directory contains.
     #[arg(long, value_name = "FILE", requires = "i_accept_data_loss")]
     out: Option<PathBuf>,
-    /// Accept that writes are lost that this member never received, and that unacknowledged writes
-    /// may take effect.
+    /// Accept that writes are lost that this member never received or that are dropped, and that
+    /// unacknowledged writes may take effect.
     #[arg(long)]
     i_accept_data_loss: bool,
     /// Continue even if something listens at a member's address that does not identify its cluster.
@@ -53,16 +59,14 @@ struct Found {
     keys: u64,
     members: Vec<String>,
     saved: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dropped: Option<Dropped>,
 }
 
 impl RecoverArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let mut rescued = Rescued::read(&self.data_dir).map_err(|error| {
-            let message = format!("recover: {:#}", anyhow::Error::new(error));
-            Failure::new(Code::Conflict, message).with_hint(
-                "stop that member first; if the directory is damaged, use another survivor's",
-            )
-        })?;
+        let stop_before = self.stop_before.map(LogIndex);
+        let mut rescued = Rescued::read_before(&self.data_dir, stop_before).map_err(failure)?;
         if let Some(out) = &self.out {
             let shown = out.display();
             if out.exists() {
@@ -102,6 +106,7 @@ impl RecoverArgs {
             keys: summary.keys,
             members: summary.members.clone(),
             saved: self.out.clone(),
+            dropped: rescued.dropped.clone(),
         };
         let mut sentence = format!(
             "member {} of cluster {}: term {}, entry {}; {} groups, {} sessions, {} keys at revision {}; members {}",
@@ -115,6 +120,7 @@ impl RecoverArgs {
             found.kv_revision,
             super::snapshot::members(&found.members)
         );
+        sentence.extend(found.dropped.as_ref().map(describe));
         sentence.push_str(&match &self.out {
             Some(out) => format!(
                 "\nsaved `{}`; now run on each server of the new cluster: quorate snapshot restore {} --name NAME --initial-cluster ... --data-dir EMPTY-DIRECTORY",
@@ -125,6 +131,52 @@ impl RecoverArgs {
         });
         context.done(&found, &sentence)
     }
+}
+
+/// Adds the way out to an error of reading the directory.
+fn failure(error: BootError) -> Failure {
+    let hint = match &error {
+        BootError::ApplyPanicked(entry) => format!(
+            "nothing was saved; use a release that fixes the panic, or drop this entry and all later ones with --stop-before {}",
+            entry.index
+        ),
+        BootError::EntryInSnapshot { .. } => {
+            "check the index; use another survivor's directory, or restore an older saved snapshot"
+                .to_owned()
+        }
+        BootError::EntryBeyondLog { .. } => {
+            "check the index; use a survivor that has this entry, or leave out --stop-before"
+                .to_owned()
+        }
+        _ => {
+            "stop that member first; if the directory is damaged, use another survivor's".to_owned()
+        }
+    };
+    let message = format!("recover: {:#}", anyhow::Error::new(error));
+    Failure::new(Code::Conflict, message).with_hint(hint)
+}
+
+/// The lines that say what is dropped.
+fn describe(dropped: &Dropped) -> String {
+    let Dropped {
+        first,
+        last,
+        kinds,
+        ttl_ms_longest,
+    } = dropped;
+    let mut text = format!("\ndrops {first} through {last}:");
+    text.extend(
+        kinds
+            .iter()
+            .map(|(kind, count)| format!("\n{count:>8} {kind}")),
+    );
+    if *ttl_ms_longest > 0 {
+        let ttl = human(Duration::from_millis(*ttl_ms_longest));
+        text += &format!(
+            "\na dropped session may still lead: the new cluster waits at least {ttl} before it elects"
+        );
+    }
+    text
 }
 
 /// Refuses to recover a cluster of which a server still runs: what it acknowledges from now on

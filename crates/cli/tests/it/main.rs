@@ -33,6 +33,7 @@ mod op;
 mod op_killed;
 mod proof;
 mod queues;
+mod recover;
 mod servers;
 mod shards;
 mod silence;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::harness::{Cluster, eventually, quorate, run};
 
 /// The options of server `n`, without the program and `server`.
-fn server_options(cluster: &Cluster, n: usize) -> Vec<std::ffi::OsString> {
+pub(crate) fn server_options(cluster: &Cluster, n: usize) -> Vec<std::ffi::OsString> {
     let command = cluster.server_command(n);
     let all = command.get_args().map(ToOwned::to_owned);
     all.skip_while(|argument| argument != "server")

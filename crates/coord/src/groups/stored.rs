@@ -236,6 +236,12 @@ impl State {
         })
     }
 
+    /// Grants no tenure for at least `ms` from the state's time, because a session that this state
+    /// does not know may lead for so long. Only for a state that is saved, never for a served one.
+    pub fn delay_granting(&mut self, ms: u64) {
+        self.groups.granting_from = self.groups.granting_from.max(self.cluster_time.plus_ms(ms));
+    }
+
     /// Voids all tenures, for a restore. No group gets a leader before `granting_from`.
     pub(crate) fn void_groups(&mut self, granting_from: ClusterTime) {
         self.groups.granting_from = granting_from;

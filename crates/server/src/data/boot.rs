@@ -15,6 +15,7 @@ use quorate_types::{ClusterEpoch, ClusterId, ConfigEpoch, LogIndex, ReplicaId};
 
 use crate::clock;
 use crate::config::ServerConfig;
+use crate::entry_label::EntryLabel;
 
 /// Why the data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -39,6 +40,25 @@ pub enum BootError {
         what: String,
         /// What it contains.
         found: String,
+    },
+    /// A recovery panicked while it applied an entry.
+    #[error("applying {0} panicked")]
+    ApplyPanicked(EntryLabel),
+    /// A recovery was to stop before an entry that the newest snapshot already includes.
+    #[error("stop before entry {index}: the snapshot includes all entries through {snapshot}")]
+    EntryInSnapshot {
+        /// The entry to stop before.
+        index: LogIndex,
+        /// The snapshot's last entry.
+        snapshot: LogIndex,
+    },
+    /// A recovery was to stop before an entry that this member never received.
+    #[error("stop before entry {index}: the log ends at entry {last}")]
+    EntryBeyondLog {
+        /// The entry to stop before.
+        index: LogIndex,
+        /// The log's last entry.
+        last: LogIndex,
     },
     /// The system provided no random number.
     #[error("read random bytes")]

@@ -1,19 +1,68 @@
-//! Recovers the state from one member's disk after a majority is gone for good.
+//! Recovers the state from one member's disk after a majority is gone for good, or an entry cannot
+//! be applied.
 //!
 //! Every entry in the log is applied, committed or not: only the lost members knew which entries
-//! after the last known commit were acknowledged. Entries that only they held are lost.
+//! after the last known commit were acknowledged. Entries that only they held are lost. A recovery
+//! can stop before an entry, but never skips one: later entries depend on its effects.
 
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use quorate_consensus::{Body, Configuration, SnapshotMeta};
+use quorate_consensus::{Body, Configuration, Entry, SnapshotMeta};
+use quorate_coord::{Command, Envelope, State, TTL_MS_MAX};
 use quorate_replica::apply_configuration;
 use quorate_storage::{DataDir, LogOptions, StorageError};
 use quorate_types::{ClusterEpoch, ClusterId, LogIndex, ReplicaId};
+use serde::Serialize;
 use serde_json::json;
 
 use crate::clock;
 use crate::data::boot::{self, BootError};
 use crate::data::saved::{Saved, SavedError, SavedSummary};
+use crate::entry_label::EntryLabel;
+
+/// The end of a log that a recovery leaves out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Dropped {
+    /// The first dropped entry.
+    pub first: EntryLabel,
+    /// The last entry of the log.
+    pub last: EntryLabel,
+    /// The number of entries of each kind.
+    pub kinds: BTreeMap<String, u64>,
+    /// The longest TTL of a node's session that these entries open, or 0.
+    pub ttl_ms_longest: u64,
+}
+
+impl Dropped {
+    fn of(entries: &[Entry<Envelope>]) -> Option<Self> {
+        let mut kinds = BTreeMap::new();
+        for entry in entries {
+            *kinds.entry(EntryLabel::of(entry).kind).or_default() += 1;
+        }
+        Some(Self {
+            first: EntryLabel::of(entries.first()?),
+            last: EntryLabel::of(entries.last()?),
+            kinds,
+            ttl_ms_longest: entries.iter().filter_map(node_ttl_ms).max().unwrap_or(0),
+        })
+    }
+}
+
+/// The TTL of the node's session that this entry may have opened.
+fn node_ttl_ms(entry: &Entry<Envelope>) -> Option<u64> {
+    let Body::Command(envelope) = &entry.body else {
+        return None;
+    };
+    match envelope.command {
+        Command::OpenSession {
+            ttl_ms,
+            node: Some(_),
+        } if ttl_ms <= TTL_MS_MAX => Some(ttl_ms),
+        _ => None,
+    }
+}
 
 /// The state on one member's disk.
 pub struct Rescued {
@@ -23,12 +72,14 @@ pub struct Rescued {
     pub epoch: ClusterEpoch,
     /// The member that the disk belongs to.
     pub member: ReplicaId,
-    /// How many entries of its log follow its newest snapshot.
+    /// How many entries of its log were applied to its newest snapshot.
     pub entries: usize,
     /// A summary of the state after these entries.
     pub summary: SavedSummary,
     /// The members' client addresses; empty if the membership was never changed.
     pub client_addresses: Vec<String>,
+    /// The entries that were left out.
+    pub dropped: Option<Dropped>,
     saved: Saved,
     /// Kept locked, so that nobody starts the member meanwhile.
     data_dir: DataDir,
@@ -49,6 +100,14 @@ impl Rescued {
     /// # Errors
     /// [`BootError`]: its hint says what to do.
     pub fn read(path: &Path) -> Result<Self, BootError> {
+        Self::read_before(path, None)
+    }
+
+    /// Like [`read`](Self::read), but drops the entry `stop_before` and all later ones.
+    ///
+    /// # Errors
+    /// [`BootError`]: also if the entry is not in the log after the newest snapshot.
+    pub fn read_before(path: &Path, stop_before: Option<LogIndex>) -> Result<Self, BootError> {
         let data_dir = DataDir::open(path)?;
         let identity = data_dir.identity();
         let (log, recovered) = data_dir.open_log(LogOptions::default())?;
@@ -56,26 +115,23 @@ impl Rescued {
         let snapshots = data_dir.open_snapshots()?;
         let (mut meta, mut state) =
             boot::load_snapshot(Default::default(), &snapshots, &recovered)?;
-        let entries = recovered
+        let mut entries = recovered
             .records
             .iter()
             .map(boot::decode_record)
             .collect::<Result<Vec<_>, _>>()?;
-        let after = meta.last.index;
-        let newer: Vec<_> = entries.iter().filter(|entry| entry.index > after).collect();
-        for entry in &newer {
-            match &entry.body {
-                Body::OwnTerm => state.note_applied(entry.index, entry.term),
-                Body::Configuration(configuration) => {
-                    apply_configuration(&mut state, entry, configuration, &mut Vec::new());
-                    meta.configuration = Configuration::clone(configuration);
-                }
-                Body::Command(envelope) => {
-                    // Nobody waits for the outcome.
-                    let _ = state.apply(entry.index, entry.term, envelope, &mut Vec::new());
-                }
-            }
-            meta.last = entry.position();
+        entries.retain(|entry| entry.index > meta.last.index);
+        let dropped = match stop_before {
+            Some(index) => Dropped::of(&split_off(&mut entries, meta.last.index, index)?),
+            None => None,
+        };
+        for entry in &entries {
+            catch_unwind(AssertUnwindSafe(|| apply(entry, &mut meta, &mut state)))
+                .map_err(|_| BootError::ApplyPanicked(EntryLabel::of(entry)))?;
+        }
+        if let Some(dropped) = &dropped {
+            // Another server may have applied these entries, and told their sessions to lead.
+            state.delay_granting(dropped.ttl_ms_longest);
         }
         let members = meta.configuration.members.values();
         let client_addresses = members
@@ -93,9 +149,10 @@ impl Rescued {
             cluster: identity.cluster,
             epoch: identity.epoch,
             member: identity.member,
-            entries: newer.len(),
+            entries: entries.len(),
             summary: saved.summary(),
             client_addresses,
+            dropped,
             saved,
             data_dir,
         })
@@ -107,13 +164,16 @@ impl Rescued {
     /// # Errors
     /// [`SavedError`]: it cannot be packed.
     pub fn pack(&mut self) -> Result<Vec<u8>, SavedError> {
-        let record = json!({
+        let mut record = json!({
             "cluster": self.cluster.to_string(),
             "member": self.member.0,
             "term": self.summary.term,
             "entry": self.summary.index,
             "at_unix_ms": clock::wall().0,
         });
+        if let Some(dropped) = &self.dropped {
+            record["dropped"] = json!(dropped);
+        }
         // A cluster is recovered at most once; the next one has another epoch.
         self.saved
             .record_recovery(&self.epoch.0.to_string(), record.to_string());
@@ -128,4 +188,33 @@ impl Rescued {
     pub fn mark(&mut self) -> Result<(), StorageError> {
         self.data_dir.mark_recovered(LogIndex(self.summary.index))
     }
+}
+
+/// Removes and returns the entries from `index` on. `entries` follow the entry `snapshot`.
+fn split_off(
+    entries: &mut Vec<Entry<Envelope>>,
+    snapshot: LogIndex,
+    index: LogIndex,
+) -> Result<Vec<Entry<Envelope>>, BootError> {
+    if index <= snapshot {
+        return Err(BootError::EntryInSnapshot { index, snapshot });
+    }
+    let last = entries.last().map_or(snapshot, |entry| entry.index);
+    let at = entries.iter().position(|entry| entry.index == index);
+    Ok(entries.split_off(at.ok_or(BootError::EntryBeyondLog { index, last })?))
+}
+
+fn apply(entry: &Entry<Envelope>, meta: &mut SnapshotMeta, state: &mut State) {
+    match &entry.body {
+        Body::OwnTerm => state.note_applied(entry.index, entry.term),
+        Body::Configuration(configuration) => {
+            apply_configuration(state, entry, configuration, &mut Vec::new());
+            meta.configuration = Configuration::clone(configuration);
+        }
+        Body::Command(envelope) => {
+            // Nobody waits for the outcome.
+            let _ = state.apply(entry.index, entry.term, envelope, &mut Vec::new());
+        }
+    }
+    meta.last = entry.position();
 }

@@ -224,8 +224,11 @@ impl Saved {
             return Err(SavedError::NotEmpty { path });
         }
         let before = self.state.cluster_time();
+        let asked_ms = u64::try_from(ttl_longest.as_millis()).unwrap_or(u64::MAX);
+        // Left by a recovery that dropped sessions, or by an earlier restore.
+        let pending_ms = self.state.granting_from().ms_since(before);
         let restore = Restore {
-            ttl_ms_longest: u64::try_from(ttl_longest.as_millis()).unwrap_or(u64::MAX),
+            ttl_ms_longest: asked_ms.max(pending_ms),
             drift: config.drift,
         };
         let mut state = self.state;

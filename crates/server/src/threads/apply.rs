@@ -1,6 +1,7 @@
 //! The thread that applies large entries and frees large versions of the state, so that the step
 //! thread is not held up.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
@@ -8,9 +9,10 @@ use std::time::Duration;
 
 use quorate_replica::{Input, LargeEntry};
 
+use crate::entry_label::EntryLabel;
 use crate::metrics::Metrics;
 use crate::publish::Retired;
-use crate::stop::Stop;
+use crate::stop::{Stop, StopReason};
 use crate::threads::inbox::Inbox;
 
 pub(crate) enum Work {
@@ -33,7 +35,7 @@ pub(crate) fn spawn(
         .name("quorate-apply".to_owned())
         .spawn(move || {
             let _guard = stop.guard("apply");
-            run(&receiver, &inbox, &metrics);
+            run(&receiver, &inbox, &metrics, &stop);
         })?;
     Ok((sender, thread))
 }
@@ -44,7 +46,7 @@ const FREE_AFTER: Duration = Duration::from_millis(500);
 /// How many of them may wait: each can take as much memory as the state.
 const RETIRED_MAX: usize = 2;
 
-fn run(work: &Receiver<Work>, inbox: &Inbox, metrics: &Metrics) {
+fn run(work: &Receiver<Work>, inbox: &Inbox, metrics: &Metrics, stop: &Stop) {
     let mut retired = Vec::new();
     loop {
         let next = if retired.is_empty() {
@@ -55,7 +57,10 @@ fn run(work: &Receiver<Work>, inbox: &Inbox, metrics: &Metrics) {
         match next {
             Ok(Work::Apply(entry)) => {
                 let begun = std::time::Instant::now();
-                let applied = Box::new(entry.apply());
+                let label = EntryLabel::of(entry.entry());
+                let Ok(applied) = catch_unwind(AssertUnwindSafe(|| Box::new(entry.apply()))) else {
+                    return stop.leave(StopReason::ApplyPanicked(label));
+                };
                 metrics.large_apply_seconds.record(begun.elapsed());
                 inbox.push(Input::Applied(applied));
             }

@@ -6,6 +6,7 @@
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -21,6 +22,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::clock;
 use crate::data::boot::SharedDataDir;
+use crate::entry_label::EntryLabel;
 use crate::membership::Known;
 use crate::metrics::Metrics;
 use crate::peer::{Levels, Peers};
@@ -97,7 +99,7 @@ impl StepThread {
                 let inbox = Arc::clone(&self.inbox);
                 peering.block_on(async {
                     if let Err(ended) = tokio::spawn(self.run()).await {
-                        std::panic::resume_unwind(ended.into_panic());
+                        resume_unwind(ended.into_panic());
                     }
                     inbox.refuse_all();
                     // A removed member still sends its last messages.
@@ -264,7 +266,15 @@ impl StepThread {
     }
 
     fn step(&mut self, input: Input, out: &mut Vec<Output>) -> ControlFlow<()> {
-        self.replica.step(clock::now(), input, out);
+        let step = AssertUnwindSafe(|| self.replica.step(clock::now(), input, out));
+        if let Err(panic) = catch_unwind(step) {
+            let Some(entry) = self.replica.interrupted_entry() else {
+                resume_unwind(panic)
+            };
+            let reason = StopReason::ApplyPanicked(EntryLabel::of(&entry));
+            self.hands.reach.stop.leave(reason);
+            return ControlFlow::Break(());
+        }
         self.carry_out(out)
     }
 

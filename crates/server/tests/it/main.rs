@@ -5,6 +5,7 @@
 mod support;
 
 mod access;
+mod apply_panic;
 mod auth;
 mod auth_recipes;
 mod bypasses;
