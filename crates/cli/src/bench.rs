@@ -10,6 +10,7 @@ mod groups;
 mod growth;
 mod light;
 mod load;
+mod moves;
 mod outcome;
 mod sdk;
 mod servers;
@@ -46,6 +47,7 @@ A case is an operation and a number, mostly how many are under way at a time:
   take-over@N     the leader of N groups leaves, and others take over
   leave@N         ten nodes lead N groups, and one of them leaves
   lose-zone@N     the zone that leads N shards is lost, after which its TTL of 5 s ends
+  moves@N         write and grant leases while N shards move and N steps of an operation wait
   failover@N      kill the servers' leader N times (only in `compare`)
 
 Examples:
@@ -139,7 +141,7 @@ impl BenchArgs {
         }
         if context.format() == Format::Table {
             output::table(&table(&outcomes))?;
-            outcomes.iter().for_each(Outcome::print_keep_alives);
+            outcomes.iter().for_each(Outcome::print_notes);
         }
         Ok(0)
     }
@@ -153,6 +155,7 @@ async fn measure(endpoints: &[String], case: Case, settings: Settings) -> anyhow
             groups::measure(endpoints, case).await
         }
         Work::LoseZone => zones::measure(endpoints, case).await,
+        Work::Moves => moves::measure(endpoints, case, settings).await,
         Work::Repeat(operation) => load::measure(endpoints, case, operation, settings).await,
         Work::Failover => Err(Failure::usage(format!(
             "{case} kills servers: only `quorate bench compare` measures it"

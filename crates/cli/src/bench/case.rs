@@ -17,6 +17,7 @@ pub(crate) enum Work {
     TakeOver,
     Leave,
     LoseZone,
+    Moves,
     Failover,
 }
 
@@ -32,7 +33,7 @@ pub(crate) enum Operation {
     Revoke,
 }
 
-const NAMES: [(&str, Work); 15] = [
+const NAMES: [(&str, Work); 16] = [
     ("put", Work::Repeat(Operation::Put)),
     ("range", Work::Repeat(Operation::Range)),
     ("serializable", Work::Repeat(Operation::Serializable)),
@@ -47,6 +48,7 @@ const NAMES: [(&str, Work); 15] = [
     ("take-over", Work::TakeOver),
     ("leave", Work::Leave),
     ("lose-zone", Work::LoseZone),
+    ("moves", Work::Moves),
     ("failover", Work::Failover),
 ];
 
@@ -55,7 +57,12 @@ impl Work {
     pub(super) const fn needs_groups(self) -> bool {
         matches!(
             self,
-            Self::Create | Self::Contend | Self::TakeOver | Self::Leave | Self::LoseZone
+            Self::Create
+                | Self::Contend
+                | Self::TakeOver
+                | Self::Leave
+                | Self::LoseZone
+                | Self::Moves
         )
     }
 
@@ -64,6 +71,7 @@ impl Work {
         match self {
             Self::Create | Self::Contend | Self::TakeOver | Self::Leave => (10_000, 1_000_000),
             Self::LoseZone => (1_000, 10_000),
+            Self::Moves => (10_000, 10_000),
             Self::Failover => (3, 100),
             _ => (128, 10_000),
         }
@@ -82,12 +90,12 @@ impl Case {
         Self { work, count }
     }
 
-    const fn repeat(operation: Operation, count: usize) -> Self {
+    pub(super) const fn repeat(operation: Operation, count: usize) -> Self {
         Self::new(Work::Repeat(operation), count)
     }
 
     /// The default.
-    pub(crate) const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 20] = [
         Self::repeat(Operation::Put, 1),
         Self::repeat(Operation::Put, 16),
         Self::repeat(Operation::Put, 128),
@@ -106,6 +114,7 @@ impl Case {
         Self::new(Work::TakeOver, 10_000),
         Self::new(Work::Leave, 10_000),
         Self::new(Work::LoseZone, 1_000),
+        Self::new(Work::Moves, 10_000),
         Self::new(Work::Failover, 3),
     ];
 }

@@ -67,9 +67,7 @@ impl CompareArgs {
             .collect();
         output::show(context.format(), &compared, || table(&compared))?;
         if context.format() == Format::Table {
-            compared
-                .iter()
-                .for_each(|it| it.quorate.print_keep_alives());
+            compared.iter().for_each(|it| it.quorate.print_notes());
         }
         Ok(0)
     }

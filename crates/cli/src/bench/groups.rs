@@ -26,7 +26,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(300);
 const TTL: Duration = Duration::from_secs(30);
 /// Pause before the measurement, in which servers finish what the preparation left them, such as a
 /// snapshot.
-const REST: Duration = Duration::from_secs(2);
+pub(super) const REST: Duration = Duration::from_secs(2);
 /// Prefix of the groups, shards and nodes. They are deleted afterwards.
 pub(super) const PREFIX: &str = "quorate-bench";
 /// Number of groups that are deleted at a time.
@@ -36,7 +36,8 @@ const SHARING: usize = 10;
 const STANDING: usize = 3;
 
 /// Runs the nodes on threads of their own, because real nodes do not wait for each other.
-static NODES: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("threads can be started"));
+pub(super) static NODES: LazyLock<Runtime> =
+    LazyLock::new(|| Runtime::new().expect("threads can be started"));
 
 /// The names of these groups.
 fn names(numbers: Range<usize>) -> Vec<GroupName> {
@@ -217,7 +218,7 @@ impl Nodes {
     }
 }
 
-fn options_of(node: &str) -> anyhow::Result<SessionOptions> {
+pub(super) fn options_of(node: &str) -> anyhow::Result<SessionOptions> {
     let name = NodeName::new(&format!("{PREFIX}-{node}"))?;
     Ok(SessionOptions {
         ttl: TTL,

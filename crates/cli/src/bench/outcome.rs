@@ -71,6 +71,59 @@ pub(crate) struct Outcome {
     /// If a node left: the p99 of another client's keep-alives until its groups were led again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) keep_alive_p99_ms: Option<f64>,
+    /// If shards moved: how much that slowed unrelated writes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) interference: Option<Interference>,
+}
+
+/// Unrelated writes while shards move and an operation waits.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Interference {
+    pub(crate) put: Slowdown,
+    pub(crate) grant: Slowdown,
+    /// Moves that finished during the measurement.
+    pub(crate) moves_done: usize,
+    /// Moves that had not finished at its end.
+    pub(crate) moves_left: usize,
+}
+
+/// The p99 of one kind of write, at rest and on busy servers.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Slowdown {
+    rest_p99_ms: f64,
+    busy_p99_ms: f64,
+    ratio: f64,
+}
+
+impl Slowdown {
+    pub(super) fn new(rest: &Outcome, busy: &Outcome) -> Self {
+        Self {
+            rest_p99_ms: rest.p99_ms,
+            busy_p99_ms: busy.p99_ms,
+            ratio: busy.p99_ms / rest.p99_ms,
+        }
+    }
+}
+
+impl Interference {
+    /// The run whose worse ratio is the median: a ratio has a meaning only within its run.
+    fn median(runs: &[&Outcome]) -> Option<Self> {
+        let worse = |run: &Self| run.put.ratio.max(run.grant.ratio);
+        let mut all: Vec<Self> = runs.iter().filter_map(|run| run.interference).collect();
+        all.sort_unstable_by(|a, b| worse(a).total_cmp(&worse(b)));
+        all.get(all.len() / 2).copied()
+    }
+
+    fn print(&self, case: Case) {
+        for (name, write) in [("put", self.put), ("grant", self.grant)] {
+            eprintln!(
+                "{case}: p99 of {name}: {:.2} ms, {:.2} times the {:.2} ms at rest",
+                write.busy_p99_ms, write.ratio, write.rest_p99_ms
+            );
+        }
+        let (done, left) = (self.moves_done, self.moves_left);
+        eprintln!("{case}: {done} moves finished meanwhile, and {left} were left");
+    }
 }
 
 impl Outcome {
@@ -96,11 +149,15 @@ impl Outcome {
             load_cpu_us: each(after.load.saturating_sub(before.load)),
             memory_bytes: after.memory,
             keep_alive_p99_ms: None,
+            interference: None,
         }
     }
 
-    /// Prints the figure that too few cases have for a column of its own.
-    pub(super) fn print_keep_alives(&self) {
+    /// Prints the figures that too few cases have for columns of their own.
+    pub(super) fn print_notes(&self) {
+        if let Some(interference) = &self.interference {
+            interference.print(self.case);
+        }
         if let Some(ms) = self.keep_alive_p99_ms {
             eprintln!("{}: p99 of keep-alives meanwhile: {ms:.1} ms", self.case);
         }
@@ -124,6 +181,7 @@ impl Outcome {
             server_cpu_us: middle(|run| run.server_cpu_us),
             load_cpu_us: middle(|run| run.load_cpu_us),
             memory_bytes: middle(|run| run.memory_bytes as f64) as u64,
+            interference: Interference::median(runs),
             keep_alive_p99_ms: runs[0]
                 .keep_alive_p99_ms
                 .map(|_| middle(|run| run.keep_alive_p99_ms.unwrap_or_default())),

@@ -131,7 +131,7 @@ async fn join(
 }
 
 /// Stands for all shards that a node hosts, many at a time.
-async fn stand(session: Session, mut hosted: mpsc::UnboundedReceiver<GroupName>) {
+pub(super) async fn stand(session: Session, mut hosted: mpsc::UnboundedReceiver<GroupName>) {
     let mut shards = Vec::new();
     while hosted.recv_many(&mut shards, usize::MAX).await > 0 {
         let entries = shards.drain(..).map(|it| (it, ContenderSpec::default()));

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::harness::{Cluster, quorate, run};
+use crate::harness::{Cluster, eventually, quorate, run};
 
 #[test]
 fn every_case_is_measured_without_a_failure() {
@@ -100,4 +100,25 @@ fn a_case_that_does_not_exist_is_refused_with_those_that_do() {
     refused.fails(2, "`write` is none of put, range");
     let refused = cluster.run(&["bench", "failover"]);
     refused.fails(2, "failover@3 kills servers: only `quorate bench compare`");
+}
+
+#[test]
+fn writes_during_moves_are_compared_with_writes_at_rest_and_nothing_is_left() {
+    let cluster = Cluster::start();
+    eventually("the servers know shards", || {
+        (cluster.run(&["audit", "on"]).code == 0).then_some(())
+    });
+    let bench = ["bench", "--time", "500ms", "-o", "json", "moves@200"];
+    let outcome: Value = serde_json::from_str(&cluster.run(&bench).ok()).unwrap();
+    let found = &outcome["interference"];
+    assert_eq!(found["put"]["busy_p99_ms"], outcome["p99_ms"]);
+    assert!(found["grant"]["ratio"].as_f64() > Some(0.0), "{outcome}");
+    let left = found["moves_left"].as_u64().unwrap();
+    assert!((1..200).contains(&left), "{outcome}");
+    eventually("the groups are deleted and the operation is over", || {
+        let groups = cluster.run(&["group", "list"]).ok();
+        let operation = cluster.run(&["op", "show", "1", "-o", "json"]).ok();
+        let operation: Value = serde_json::from_str(&operation).unwrap();
+        (!groups.contains("quorate-bench") && operation["status"] == "undone").then_some(())
+    });
 }
