@@ -35,6 +35,7 @@ mod proof;
 mod queues;
 mod recover;
 mod servers;
+mod shard_hosts;
 mod shards;
 mod silence;
 mod snapshot;

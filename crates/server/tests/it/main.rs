@@ -24,6 +24,7 @@ mod released;
 mod restart;
 mod rights;
 mod rot;
+mod shards;
 mod shutdown;
 mod snapshot;
 mod tls;
