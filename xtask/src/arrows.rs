@@ -19,11 +19,12 @@ const fn row(folder: &'static str, uses: &'static [&'static str]) -> Row {
 /// All allowed dependencies. Every crate must be listed.
 const TABLE: &[Row] = &[
     row("types", &[]),
+    row("text", &["types"]),
     row("keys", &["types"]),
-    row("record", &["types", "keys"]),
+    row("record", &["types", "text", "keys"]),
     row("consensus", &["types"]),
-    row("coord", &["types", "keys", "record"]),
-    row("replica", &["types", "keys", "consensus", "coord"]),
+    row("coord", &["types", "text", "keys", "record"]),
+    row("replica", &["types", "text", "keys", "consensus", "coord"]),
     row("storage", &["types", "record"]),
     // The peer protocol forwards calls, which `replica` defines (docs/storage.md#formats).
     row("codec", &["types", "consensus", "coord", "replica"]),
@@ -32,6 +33,7 @@ const TABLE: &[Row] = &[
         "server",
         &[
             "types",
+            "text",
             "keys",
             "record",
             "consensus",
@@ -49,6 +51,7 @@ const TABLE: &[Row] = &[
         "cli",
         &[
             "types",
+            "text",
             "record",
             "consensus",
             "wire",

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use quorate_text::{Message, Quantity};
 use quorate_types::{
     AccessGrant, AccessRole, Action, ApprovalRule, NAME_BYTES_MAX, Principal, SessionKey,
 };
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::approvals::ApprovalStore;
 use crate::access::permissions::Needs;
+use crate::command::validate;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
 use crate::kv::{AuthChange, AuthError, AuthStore, KvCaller, KvError, ROOT, Secret};
@@ -287,12 +289,13 @@ impl State {
     fn grant_access(&mut self, user: &Principal, grant: &AccessGrant) -> Result<bool, Rejection> {
         check_grant(grant)?;
         if user.as_str() == ANONYMOUS {
-            return Err(Rejection::OutOfBounds {
-                what: "the user".into(),
-                found: ANONYMOUS.into(),
-                allowed: "names of certificates and users; this one stands for callers without"
-                    .into(),
-            });
+            return Err(Rejection::out_of_bounds(
+                Quantity::User,
+                Message::Verbatim {
+                    value: ANONYMOUS.into(),
+                },
+                Message::NoAnonymousUser,
+            ));
         }
         let name = user.as_str();
         self.auth.add_if_missing(name);
@@ -374,18 +377,13 @@ fn denied(caller: &Principal, action: Action, on: Option<&str>) -> Rejection {
 fn check_grant(grant: &AccessGrant) -> Result<(), Rejection> {
     let bytes = grant.prefix.len();
     if grant.role == AccessRole::Admin && bytes > 0 {
-        return Err(Rejection::OutOfBounds {
-            what: "the prefix of the role `admin`".into(),
-            found: format!("{:?}", grant.prefix),
-            allowed: "none: an administrator has the whole cluster".into(),
-        });
+        return Err(Rejection::out_of_bounds(
+            Quantity::AdminPrefix,
+            Message::Quoted {
+                value: grant.prefix.clone(),
+            },
+            Message::NoAdminPrefix,
+        ));
     }
-    if bytes > NAME_BYTES_MAX {
-        return Err(Rejection::OutOfBounds {
-            what: "the size of the prefix in bytes".into(),
-            found: bytes.to_string(),
-            allowed: format!("up to {NAME_BYTES_MAX}"),
-        });
-    }
-    Ok(())
+    validate::at_most(Quantity::GrantPrefixSize, bytes, NAME_BYTES_MAX)
 }

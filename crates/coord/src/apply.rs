@@ -6,7 +6,7 @@ use quorate_types::{Action, LogIndex, Revision, Term};
 use crate::command::{Command, Envelope};
 use crate::context::Context;
 use crate::event::Event;
-use crate::reply::{Outcome, Rejection, Reply};
+use crate::reply::{Outcome, Rejection, Reply, adapt_outcome};
 use crate::sessions::dedup::Recall;
 use crate::state::State;
 
@@ -66,6 +66,7 @@ impl State {
         {
             *revision = self.revision;
         }
+        adapt_outcome(&mut outcome, self.feature_level);
         self.remember(&envelope.request, &outcome);
         outcome
     }

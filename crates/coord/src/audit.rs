@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_record::{Approvals, Change, Frontier, Item, Move, Moved, Moves, Subject, hash_of};
+use quorate_text::{Message, Quantity};
 use quorate_types::{
     Cause, ChangeNumber, ClusterTime, GroupName, LogIndex, NAME_BYTES_MAX, NodeName, Phase,
     Principal, ShardOrder, StepPlace, Term, TraceId, WallTime,
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::AccessChange;
 use crate::access::approvals::{AskedChange, Decision, WaitingChange};
+use crate::command::validate;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
 use crate::event::Event;
@@ -121,11 +123,11 @@ impl State {
 
     pub(crate) fn keep_record(&mut self, kept_ms: Option<u64>) -> Result<bool, Rejection> {
         if let Some(found) = kept_ms.filter(|kept| *kept < RECORD_KEPT_MS_MIN) {
-            return Err(Rejection::OutOfBounds {
-                what: "how long the record is kept".into(),
-                found: format!("{found} ms"),
-                allowed: "an hour at least, or for good".into(),
-            });
+            return Err(Rejection::out_of_bounds(
+                Quantity::Retention,
+                Message::Milliseconds { value: found },
+                Message::RetentionLimit,
+            ));
         }
         let before = self.record.kept_ms;
         if before != kept_ms {
@@ -139,18 +141,9 @@ impl State {
         if !is_on {
             return Ok(prefixes.remove(prefix));
         }
-        let out_of_bounds = |what: &str, found: usize, most: usize| Rejection::OutOfBounds {
-            what: what.to_owned(),
-            found: found.to_string(),
-            allowed: format!("up to {most}"),
-        };
-        if prefix.len() > NAME_BYTES_MAX {
-            let what = "the length of the prefix in bytes";
-            return Err(out_of_bounds(what, prefix.len(), NAME_BYTES_MAX));
-        }
-        if prefixes.len() >= PREFIXES_MAX && !prefixes.contains(prefix) {
-            let what = "the number of recorded prefixes";
-            return Err(out_of_bounds(what, prefixes.len() + 1, PREFIXES_MAX));
+        validate::at_most(Quantity::RecordedPrefixSize, prefix.len(), NAME_BYTES_MAX)?;
+        if !prefixes.contains(prefix) {
+            validate::at_most(Quantity::RecordedPrefixes, prefixes.len() + 1, PREFIXES_MAX)?;
         }
         Ok(prefixes.insert(prefix.to_owned()))
     }
@@ -228,17 +221,17 @@ impl State {
         }
     }
 
-    /// Records an entry that changes the servers, which it names in words.
+    /// Records an entry that changes the servers.
     pub fn record_members(
         &mut self,
         index: LogIndex,
         term: Term,
-        members: String,
+        members: Message,
         events: &mut Vec<Event>,
     ) {
         self.note_applied(index, term);
         if self.record.is_on {
-            let changes = vec![Change::Members(members)];
+            let changes = vec![Change::Members(members.into())];
             self.add_item(servers(), TraceId::default(), changes, events);
         }
     }
@@ -257,9 +250,17 @@ impl State {
         &mut self,
         by: Principal,
         trace: TraceId,
-        changes: Vec<Change>,
+        mut changes: Vec<Change>,
         events: &mut Vec<Event>,
     ) {
+        for change in &mut changes {
+            if let Change::Ordered { what, .. }
+            | Change::Step { what, .. }
+            | Change::Members(what) = change
+            {
+                what.adapt_to(self.feature_level);
+            }
+        }
         let item = Item {
             index: self.applied_index,
             term: self.applied_term,
@@ -306,7 +307,7 @@ pub(crate) fn approved(
         AskedChange::Members { .. } => None,
     };
     Change::Ordered {
-        what: waiting.change.describe(),
+        what: waiting.change.describe().into(),
         on: on.unwrap_or_default(),
         approvals: Some(Approvals {
             change,
@@ -377,14 +378,14 @@ fn ordered(envelope: &Envelope, outcome: &Outcome) -> Option<Change> {
     let on = envelope.command.governs()?;
     let what = match outcome {
         Ok(_) => envelope.command.describe(),
-        Err(Rejection::NeedsApproval { change, .. }) => {
-            let what = envelope.command.describe();
-            format!("ask for approvals to {what} (change {change})")
-        }
+        Err(Rejection::NeedsApproval { change, .. }) => Message::AskForApprovals {
+            change: *change,
+            command: Box::new(envelope.command.describe()),
+        },
         Err(_) => return None,
     };
     Some(Change::Ordered {
-        what,
+        what: what.into(),
         on,
         approvals: None,
     })

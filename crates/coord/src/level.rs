@@ -5,17 +5,19 @@
 //! behaviour belong to that level. CONTRIBUTING.md, "Commands, fields and formats", says how to add
 //! to it.
 
+use quorate_text::{Message, Quantity, Text};
 use quorate_types::FeatureLevel;
 
 use crate::command::Command;
-use crate::reply::{Outcome, Rejection};
+use crate::command::validate;
+use crate::reply::Outcome;
 use crate::state::State;
 
 /// The level at which every cluster begins.
 pub const FEATURE_LEVEL_FIRST: FeatureLevel = FeatureLevel(1);
 
 /// The highest level that this release can follow.
-pub const FEATURE_LEVEL_MAX: FeatureLevel = FeatureLevel(2);
+pub const FEATURE_LEVEL_MAX: FeatureLevel = FeatureLevel(3);
 
 /// The level that has access control.
 pub(crate) const FEATURE_LEVEL_OF_ACCESS: FeatureLevel = FeatureLevel(2);
@@ -104,14 +106,15 @@ impl State {
         self.feature_level = self.feature_level.max(level);
     }
 
+    /// A message in the form that the level in force stores.
+    pub(crate) fn text(&self, message: Message) -> Text {
+        let mut text = Text::from(message);
+        text.adapt_to(self.feature_level);
+        text
+    }
+
     pub(crate) fn raise_feature_level(&mut self, level: FeatureLevel) -> Outcome {
-        if level > FEATURE_LEVEL_MAX {
-            return Err(Rejection::OutOfBounds {
-                what: "the feature level".to_owned(),
-                found: level.to_string(),
-                allowed: format!("up to {FEATURE_LEVEL_MAX}"),
-            });
-        }
+        validate::at_most(Quantity::FeatureLevel, level.0, FEATURE_LEVEL_MAX.0)?;
         // It never falls: an earlier leader's raise may be applied after a later one's.
         self.note_feature_level(level);
         Self::done()

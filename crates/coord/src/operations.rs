@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_record::Change;
+use quorate_text::{Message, Quantity, StepEnd, Text};
 use quorate_types::{
     FencingToken, NodeAdmission, NodeName, OperationNumber, OperationOrder, OperationPlan,
     OperationStep, Principal, Revision, SessionId, SessionKey, StepOrder, StepPlace, StepResult,
@@ -16,6 +17,7 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::command::validate;
 use crate::context::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
@@ -141,7 +143,7 @@ pub struct Operation {
     /// Its steps.
     pub steps: Vec<Step>,
     /// Why it begins no more steps.
-    pub paused: Option<String>,
+    pub paused: Option<Text>,
     /// Whether it undoes what was done.
     pub undoes: bool,
     /// Whether nothing is left to do.
@@ -204,12 +206,12 @@ impl OperationStore {
     }
 
     /// For a restored cluster: it has no agents yet, and people look first.
-    pub(crate) fn restored(&self) -> Self {
+    pub(crate) fn restored(&self, reason: &Text) -> Self {
         let mut store = self.clone();
         store.agents.clear();
         for operation in store.operations.values_mut().filter(|it| !it.is_over) {
             let operation = Arc::make_mut(operation);
-            operation.paused = Some("the cluster was restored".into());
+            operation.paused = Some(reason.clone());
             for step in operation
                 .steps
                 .iter_mut()
@@ -222,46 +224,25 @@ impl OperationStore {
     }
 }
 
-fn out_of_bounds(what: &str, found: usize, allowed: impl Into<String>) -> Rejection {
-    Rejection::OutOfBounds {
-        what: what.into(),
-        found: found.to_string(),
-        allowed: allowed.into(),
-    }
-}
-
 fn check_plan(plan: &OperationPlan) -> Result<(), Rejection> {
-    let steps = plan.steps().count();
-    let up_to = |most: usize| format!("1 to {most}");
-    if !(1..=STEPS_MAX).contains(&steps) {
-        return Err(out_of_bounds(
-            "the number of steps",
-            steps,
-            up_to(STEPS_MAX),
-        ));
-    }
+    validate::within(Quantity::Steps, plan.steps().count(), 1, STEPS_MAX)?;
     let limits = &plan.limits;
     let positive = [
-        ("the number of nodes at once", limits.at_once),
-        ("the number of tries", limits.tries),
+        (Quantity::NodesAtOnce, limits.at_once),
+        (Quantity::Tries, limits.tries),
         (
-            "the number of nodes for each value of a label",
+            Quantity::NodesPerLabel,
             limits.per_label.as_ref().map_or(1, |(_, most)| *most),
         ),
     ];
     for (what, found) in positive {
         if found == 0 {
-            return Err(out_of_bounds(what, 0, "at least 1"));
+            return Err(validate::beyond(what, found, Message::AtLeast { min: 1 }));
         }
     }
     for step in plan.steps() {
-        if step.arguments.len() > WORDS_MAX {
-            let found = step.arguments.len();
-            return Err(out_of_bounds(
-                "the arguments of a step",
-                found,
-                up_to(WORDS_MAX),
-            ));
+        if !step.arguments.is_empty() {
+            validate::within(Quantity::StepArguments, step.arguments.len(), 1, WORDS_MAX)?;
         }
     }
     Ok(())
@@ -334,14 +315,7 @@ impl State {
     ) -> Outcome {
         check_plan(plan)?;
         let under_way = self.operations().filter(|(_, it)| !it.is_over).count();
-        if under_way >= OPERATIONS_MAX {
-            let allowed = format!("up to {OPERATIONS_MAX}");
-            return Err(out_of_bounds(
-                "the operations under way",
-                under_way + 1,
-                allowed,
-            ));
-        }
+        validate::at_most(Quantity::Operations, under_way + 1, OPERATIONS_MAX)?;
         let steps = plan.steps().map(|planned| {
             let mut step = Step::new();
             if let StepPlace::Node(node) = &planned.on {
@@ -408,9 +382,10 @@ impl State {
         order: OperationOrder,
     ) -> Outcome {
         let mut cleared = Vec::new();
+        let paused = self.text(Message::PausedBy { user: by.clone() });
         let operation = self.operation_mut(number)?;
         match order {
-            OperationOrder::Pause => operation.paused = Some(format!("{by} paused it")),
+            OperationOrder::Pause => operation.paused = Some(paused),
             OperationOrder::Resume => operation.paused = None,
             OperationOrder::Retry => {
                 operation.paused = None;
@@ -422,18 +397,12 @@ impl State {
                 }
             }
             OperationOrder::Skip(at) => {
-                let steps = operation.steps.len();
-                let step = operation.steps.get_mut(at as usize).ok_or_else(|| {
-                    out_of_bounds(
-                        "the step",
-                        at as usize,
-                        format!("0 to {}", steps.saturating_sub(1)),
-                    )
-                })?;
+                validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
+                let step = &mut operation.steps[at as usize];
                 if !matches!(step.phase, StepPhase::Waiting | StepPhase::Failed) {
                     return Err(Rejection::CannotSteer {
                         operation: number,
-                        why: format!("step {at} neither waits nor has failed"),
+                        why: Message::StepNotSkippable { step: at }.into(),
                     });
                 }
                 step.phase = StepPhase::Skipped;
@@ -449,10 +418,12 @@ impl State {
                 let begun = planned.filter(|(_, step)| step.attempt > 0);
                 let stages = begun.map(|((stage, _), _)| &operation.plan.stages[stage]);
                 if let Some(stage) = stages.into_iter().find(|stage| stage.is_final) {
-                    let name = &stage.name;
                     return Err(Rejection::CannotSteer {
                         operation: number,
-                        why: format!("stage {name:?} has begun, and cannot be undone"),
+                        why: Message::StageFinal {
+                            stage: stage.name.clone(),
+                        }
+                        .into(),
                     });
                 }
                 operation.undoes = true;
@@ -516,14 +487,7 @@ impl State {
         commands: &BTreeSet<String>,
     ) -> Outcome {
         self.unrevoked(session)?;
-        if commands.len() > WORDS_MAX {
-            let allowed = format!("up to {WORDS_MAX}");
-            return Err(out_of_bounds(
-                "the commands of an agent",
-                commands.len(),
-                allowed,
-            ));
-        }
+        validate::at_most(Quantity::AgentCommands, commands.len(), WORDS_MAX)?;
         let before = self.operations.agents.get(node);
         if let Some(other) = before.filter(|agent| agent.session != session.id) {
             return Err(Rejection::NodeLive {
@@ -579,7 +543,7 @@ impl State {
             unreachable!("only an ordered step was found");
         };
         let node = step.node.clone();
-        let said = match result {
+        let end = match result {
             StepResult::Running(said) => {
                 step.said = shortened(said);
                 cx.changed = true;
@@ -591,7 +555,11 @@ impl State {
                     true => StepPhase::Undone,
                     false => StepPhase::Returning,
                 };
-                if undoes { "was undone" } else { "is done" }.to_owned()
+                if undoes {
+                    StepEnd::Undone
+                } else {
+                    StepEnd::Done
+                }
             }
             StepResult::Failed(why) => {
                 step.said = shortened(why);
@@ -600,19 +568,25 @@ impl State {
                     true => StepPhase::Failed,
                     false => StepPhase::Waiting,
                 };
-                format!("failed: {}", step.said)
+                StepEnd::Failed(step.said.clone())
             }
         };
         let is_undone = step.phase == StepPhase::Undone && std::mem::take(&mut step.drained);
         if let Some(node) = node.as_ref().filter(|_| is_undone) {
             self.reopen(cx, node);
         }
-        let on = node.as_ref().map(|node| format!(" on {node}"));
-        let on = on.unwrap_or_default();
+
         cx.notes.steps.push(Change::Step {
             operation: number,
-            node,
-            what: format!("step {at} of operation {number} ({title}){on} {said}"),
+            node: node.clone(),
+            what: Message::StepEnded {
+                operation: number,
+                title,
+                step: at,
+                node,
+                end,
+            }
+            .into(),
         });
         self.touch_operations(cx);
         Self::done()

@@ -1,8 +1,9 @@
 //! Replies to commands.
 
+use quorate_text::{Message, Quantity, Text};
 use quorate_types::{
-    AccessGrant, AccessRole, Action, ChangeNumber, GroupName, NodeName, OperationNumber, OrNone,
-    Principal, Revision, SessionId, SessionKey, TenureId,
+    AccessGrant, AccessRole, Action, ChangeNumber, FeatureLevel, GroupName, NodeName,
+    OperationNumber, OrNone, Principal, Revision, SessionId, SessionKey, TenureId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -94,8 +95,8 @@ pub enum Reply {
 
 /// Why a command did nothing. Messages name the object, and what was expected and found.
 ///
-/// Refusals are remembered for retries, so texts in fields are part of the replicated state:
-/// changing one needs a feature level. The `#[error]` texts are free.
+/// Refusals are remembered for retries, so their fields are part of the replicated state and
+/// hold no sentences. The `#[error]` texts are not stored, and can be reworded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejection {
     /// There is no such group. Create it first.
@@ -159,14 +160,14 @@ pub enum Rejection {
         current: Option<quorate_types::TenureNumber>,
     },
     /// The group is in another phase than the command needs.
-    #[error("group {group:?} is {phase:?}; {needed}")]
+    #[error("group {group:?} is {phase:?}; {}", show(.needed))]
     WrongPhase {
         /// The group.
         group: GroupName,
         /// Its phase.
         phase: quorate_types::Phase,
         /// What the command needs.
-        needed: String,
+        needed: Text,
     },
     /// The spec changed since the caller read it. Read it again.
     #[error("group {group:?} was last changed at revision {found}, not {expected}")]
@@ -179,34 +180,32 @@ pub enum Rejection {
         found: Revision,
     },
     /// The named node cannot take the leadership.
-    #[error("node {node:?} cannot lead group {group:?}: {why}")]
+    #[error("node {node:?} cannot lead group {group:?}: {}", show(.why))]
     NotEligible {
         /// The group.
         group: GroupName,
         /// The node.
         node: NodeName,
         /// The reason.
-        why: String,
+        why: Text,
     },
     /// A value is out of its bounds.
-    #[error("{what} is {found}; allowed: {allowed}")]
+    #[error("{} is {}; allowed: {}", show(.what), show(.found), show(.allowed))]
     OutOfBounds {
         /// The value's name.
-        what: String,
+        what: Text,
         /// The value given.
-        found: String,
+        found: Text,
         /// The allowed values.
-        allowed: String,
+        allowed: Text,
     },
     /// The node and the cluster have no contract version in common.
-    #[error(
-        "the node speaks contract versions {found}, this cluster {allowed}; upgrade the older side"
-    )]
+    #[error("the node speaks contract versions {}, this cluster {}; upgrade the older side", show(.found), show(.allowed))]
     ContractMismatch {
         /// The node's versions.
-        found: String,
+        found: Text,
         /// The cluster's versions.
-        allowed: String,
+        allowed: Text,
     },
     /// The request's number is neither the last nor the next, so its answer is not known.
     #[error("request {seq} of session {session} is not the next ({expected}) nor the last")]
@@ -228,14 +227,14 @@ pub enum Rejection {
     #[error("the entry's term differs from its stamp; dropped")]
     StaleTerm,
     /// The session may not report the group's holder.
-    #[error("session {session} may not report the holder of group {group:?}: {why}")]
+    #[error("session {session} may not report the holder of group {group:?}: {}", show(.why))]
     MayNotReport {
         /// The group.
         group: GroupName,
         /// The session.
         session: SessionId,
         /// The reason.
-        why: String,
+        why: Text,
     },
     /// The key space, its leases or its users refused it.
     #[error(transparent)]
@@ -299,12 +298,12 @@ pub enum Rejection {
         operation: OperationNumber,
     },
     /// The operation is not in a state for this.
-    #[error("operation {operation} cannot do this: {why}")]
+    #[error("operation {operation} cannot do this: {}", show(.why))]
     CannotSteer {
         /// Its number.
         operation: OperationNumber,
         /// The reason.
-        why: String,
+        why: Text,
     },
     /// The agent no longer has this order. Stop, and report nothing.
     #[error("step {step} of operation {operation} was taken from this agent")]
@@ -321,13 +320,60 @@ pub enum Rejection {
         set: GroupName,
     },
     /// The shard, or its set, is not in a state for this.
-    #[error("shard {shard:?} cannot change: {why}")]
+    #[error("shard {shard:?} cannot change: {}", show(.why))]
     CannotChangeShard {
         /// Its name.
         shard: GroupName,
         /// The reason.
-        why: String,
+        why: Text,
     },
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "only the edge displays a rejection"
+)]
+fn show(text: &Text) -> String {
+    text.render()
+}
+
+/// Converts the texts of a new outcome to the form that this level stores and sends.
+pub(crate) fn adapt_outcome(outcome: &mut Outcome, level: FeatureLevel) {
+    match outcome {
+        Err(rejection) => rejection.adapt_to(level),
+        Ok(Reply::Partly { refused, .. }) => {
+            refused.iter_mut().for_each(|(_, it)| it.adapt_to(level))
+        }
+        Ok(_) => {}
+    }
+}
+
+impl Rejection {
+    pub(crate) fn out_of_bounds(of: Quantity, found: Message, allowed: Message) -> Self {
+        Self::OutOfBounds {
+            what: Message::Quantity { of }.into(),
+            found: found.into(),
+            allowed: allowed.into(),
+        }
+    }
+
+    fn adapt_to(&mut self, level: FeatureLevel) {
+        let texts = match self {
+            Self::WrongPhase { needed: why, .. }
+            | Self::NotEligible { why, .. }
+            | Self::MayNotReport { why, .. }
+            | Self::CannotSteer { why, .. }
+            | Self::CannotChangeShard { why, .. } => vec![why],
+            Self::OutOfBounds {
+                what,
+                found,
+                allowed,
+            } => vec![what, found, allowed],
+            Self::ContractMismatch { found, allowed } => vec![found, allowed],
+            _ => Vec::new(),
+        };
+        texts.into_iter().for_each(|text| text.adapt_to(level));
+    }
 }
 
 fn reach(on: Option<&str>) -> String {

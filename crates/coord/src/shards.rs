@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use quorate_text::{Message, Quantity};
 use quorate_types::{
     BATCH_MAX, ClusterTime, GroupName, HostedShard, NodeName, Revision, SessionKey, ShardSpec,
     Slots,
@@ -221,7 +222,7 @@ fn unknown(name: &GroupName) -> Rejection {
     }
 }
 
-pub(crate) fn cannot(name: &GroupName, why: impl Into<String>) -> Rejection {
+pub(crate) fn cannot(name: &GroupName, why: Message) -> Rejection {
     Rejection::CannotChangeShard {
         shard: name.clone(),
         why: why.into(),
@@ -266,7 +267,7 @@ impl State {
     pub(crate) fn find_shard(&self, name: &GroupName) -> Result<(GroupId, &Arc<Shard>), Rejection> {
         let id = self.group_id(name).ok_or_else(|| unknown(name))?;
         let shard = self.shards.shards.get(&id);
-        let shard = shard.ok_or_else(|| cannot(name, "it is a group, and no shard"))?;
+        let shard = shard.ok_or_else(|| cannot(name, Message::NotAShard))?;
         Ok((id, shard))
     }
 
@@ -311,7 +312,7 @@ impl State {
         if !self.shards.moving.contains(&id) {
             return Ok(());
         }
-        let why = "it is being moved or merged, for which it is handed over";
+        let why = Message::HandoverNeeded;
         Err(cannot(&self.by_id(id).key.name, why))
     }
 
@@ -448,7 +449,7 @@ impl State {
             .get(&node)
             .map(|host| host.as_ref().clone());
         within(
-            "the number of nodes that host shards",
+            Quantity::ShardHosts,
             self.shards.hosts.len(),
             0,
             HOSTS_MAX - 1,

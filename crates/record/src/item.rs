@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_keys::{PublicKey, Signature};
+use quorate_text::Text;
 use quorate_types::{
     Cause, ChangeNumber, GroupName, LogIndex, NodeName, OperationNumber, Principal, ReplicaId,
     Revision, Term, TraceId, WallTime,
@@ -39,8 +40,8 @@ pub struct Item {
 pub enum Change {
     /// Somebody ordered this, or asked for it where it needs approvals.
     Ordered {
-        /// What, in words.
-        what: String,
+        /// The command.
+        what: Text,
         /// What it concerns.
         on: Vec<Subject>,
         /// Who allowed it, if it needed approvals.
@@ -55,8 +56,8 @@ pub enum Change {
     },
     /// The servers' keys from then on.
     Keys(Vec<(ReplicaId, PublicKey)>),
-    /// The servers from then on, in words.
-    Members(String),
+    /// The servers from then on.
+    Members(Text),
     /// The session of a node ended.
     SessionEnded {
         /// The node.
@@ -72,8 +73,8 @@ pub enum Change {
         operation: OperationNumber,
         /// The step's node.
         node: Option<NodeName>,
-        /// What became of it, in words.
-        what: String,
+        /// What became of it.
+        what: Text,
     },
     /// A key whose changes are recorded was put or deleted.
     Key {

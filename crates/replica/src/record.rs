@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_consensus::{Configuration, Entry};
 use quorate_coord::{Envelope, Event, State};
+use quorate_text::Message;
 use quorate_types::ReplicaId;
 
 /// Applies an entry that changes the servers. Only the record notes it.
@@ -13,34 +14,23 @@ pub fn apply_configuration(
     configuration: &Configuration,
     events: &mut Vec<Event>,
 ) {
-    let members = if state.is_recorded() {
-        in_words(configuration)
-    } else {
-        String::new()
-    };
+    let members = describe(configuration);
     state.record_members(entry.index, entry.term, members, events);
 }
 
-/// The servers, by name. Every server must write the same, so another text needs a feature level.
-fn in_words(configuration: &Configuration) -> String {
+/// The servers, by name.
+fn describe(configuration: &Configuration) -> Message {
     let name = |id: &ReplicaId| {
         let member = configuration.members.get(id);
         let name = member.map(|member| member.name.as_str());
         let name = name.filter(|name| !name.is_empty());
         name.map_or_else(|| id.to_string(), str::to_owned)
     };
-    let names = |ids: &BTreeSet<ReplicaId>| ids.iter().map(name).collect::<Vec<_>>().join(", ");
-    let mut words = format!("voters {}", names(&configuration.incoming.voters));
-    if let Some(outgoing) = &configuration.outgoing {
-        words += &format!(" instead of {}", names(&outgoing.voters));
+    let names = |ids: &BTreeSet<ReplicaId>| ids.iter().map(name).collect();
+    Message::Members {
+        voters: names(&configuration.incoming.voters),
+        outgoing: configuration.outgoing.as_ref().map(|it| names(&it.voters)),
+        learners: names(&configuration.learners),
+        witnesses: names(&configuration.witnesses),
     }
-    for (what, ids) in [
-        ("learners", &configuration.learners),
-        ("witnesses", &configuration.witnesses),
-    ] {
-        if !ids.is_empty() {
-            words += &format!("; {what} {}", names(ids));
-        }
-    }
-    words
 }

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use quorate_text::{Message, Quantity, Text};
 use quorate_types::{
     AccessRole, Action, ApprovalRule, ChangeNumber, ClusterTime, Principal, REASON_BYTES_MAX,
     Revision, Term, WallTime,
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::EVERYWHERE;
 use crate::access::permissions::Needs;
 use crate::audit::approved;
+use crate::command::validate;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
 use crate::reply::{Outcome, Rejection, Reply};
@@ -49,10 +51,12 @@ pub enum AskedChange {
 impl AskedChange {
     /// For people: what it would do.
     #[must_use]
-    pub fn describe(&self) -> String {
+    pub fn describe(&self) -> Message {
         match self {
             Self::Command(command) => command.describe(),
-            Self::Members { what, .. } => what.clone(),
+            Self::Members { what, .. } => Message::Verbatim {
+                value: what.clone(),
+            },
         }
     }
 }
@@ -84,7 +88,7 @@ pub struct Override {
     /// The change's number.
     pub number: ChangeNumber,
     /// What it did, for people.
-    pub what: String,
+    pub what: Text,
     /// Who asked for it.
     pub asked_by: Principal,
     /// Who made it.
@@ -141,42 +145,39 @@ impl ApprovalStore {
         action: Action,
         rule: Option<ApprovalRule>,
     ) -> Result<bool, Rejection> {
-        let out_of_bounds = |what: &str, found: String, allowed: String| Rejection::OutOfBounds {
-            what: what.to_owned(),
-            found,
-            allowed,
-        };
         if !Action::approvable().any(|known| known == action) {
-            let known: Vec<_> = Action::approvable().map(Action::name).collect();
-            let allowed = known.join(", ");
-            return Err(out_of_bounds(
-                "the action that is to need approvals",
-                action.to_string(),
-                allowed,
+            let values = Action::approvable()
+                .map(|it| it.name().to_owned())
+                .collect();
+            return Err(Rejection::out_of_bounds(
+                Quantity::ApprovedAction,
+                Message::Verbatim {
+                    value: action.to_string(),
+                },
+                Message::OneOf { values },
             ));
         }
         let Some(rule) = rule else {
             return Ok(self.rules.remove(&action).is_some());
         };
-        if !(1..=APPROVALS_MAX).contains(&rule.approvals) {
-            return Err(out_of_bounds(
-                "the number of approvals",
-                rule.approvals.to_string(),
-                format!("1 to {APPROVALS_MAX}"),
-            ));
-        }
+        validate::within(Quantity::Approvals, rule.approvals, 1, APPROVALS_MAX)?;
         if !APPROVED_WITHIN_MS.contains(&rule.within_ms) {
-            return Err(out_of_bounds(
-                "the time for approvals",
-                format!("{} ms", rule.within_ms),
-                "1 second to 30 days".into(),
+            return Err(Rejection::out_of_bounds(
+                Quantity::ApprovalTime,
+                Message::Milliseconds {
+                    value: rule.within_ms,
+                },
+                Message::ApprovalTimeLimit,
             ));
         }
         if matches!(rule.from, AccessRole::Viewer | AccessRole::Node) {
-            return Err(out_of_bounds(
-                "the role that approves",
-                rule.from.to_string(),
-                "approver, operator, admin".into(),
+            let values = ["approver", "operator", "admin"].map(str::to_owned).into();
+            return Err(Rejection::out_of_bounds(
+                Quantity::ApproverRole,
+                Message::Verbatim {
+                    value: rule.from.to_string(),
+                },
+                Message::OneOf { values },
             ));
         }
         Ok(self.rules.insert(action, rule) != Some(rule))
@@ -283,11 +284,13 @@ impl State {
             (*number, waiting.missing(waiting.approved_by.len()))
         } else {
             if store.waiting.len() >= CHANGES_MAX {
-                return Err(Rejection::OutOfBounds {
-                    what: "the number of changes that wait for approvals".into(),
-                    found: (store.waiting.len() + 1).to_string(),
-                    allowed: format!("up to {CHANGES_MAX}; reject some first"),
-                });
+                return Err(validate::beyond(
+                    Quantity::WaitingChanges,
+                    store.waiting.len() + 1,
+                    Message::WaitingChangesLimit {
+                        max: CHANGES_MAX as u64,
+                    },
+                ));
             }
             store.last = store.last.next();
             let waiting = WaitingChange {
@@ -379,16 +382,15 @@ impl State {
             }
             Decision::Override { reason } => {
                 self.allow(caller, Action::ChangeAccess, EVERYWHERE)?;
-                if !(1..=REASON_BYTES_MAX).contains(&reason.trim().len()) {
-                    return Err(Rejection::OutOfBounds {
-                        what: "the size of the reason in bytes".into(),
-                        found: reason.trim().len().to_string(),
-                        allowed: format!("1 to {REASON_BYTES_MAX}"),
-                    });
-                }
+                validate::within(
+                    Quantity::ReasonSize,
+                    reason.trim().len(),
+                    1,
+                    REASON_BYTES_MAX,
+                )?;
                 let made = Override {
                     number,
-                    what: waiting.change.describe(),
+                    what: self.text(waiting.change.describe()),
                     asked_by: waiting.by.clone(),
                     by: caller.clone(),
                     reason: reason.trim().to_owned(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use quorate_text::{Message, Quantity};
 use quorate_types::{
     Action, Cause, ContenderSpec, GroupKey, GroupName, GroupSpec, NodeName, Phase, Principal,
     ProposedConfiguration, Revision, SessionKey,
@@ -89,7 +90,7 @@ impl State {
     }
 
     fn check_new_groups(&self, groups: &[(GroupName, GroupSpec)]) -> Result<(), Rejection> {
-        validate::batch("the number of groups", groups.len())?;
+        validate::batch(Quantity::Groups, groups.len())?;
         // Sorted names with no group between the first and the last need no search each.
         if let [(first, _), .., (last, _)] = groups
             && groups.is_sorted_by(|(a, _), (b, _)| a < b)
@@ -163,7 +164,7 @@ impl State {
         if self.is_shard(id) {
             return Err(Rejection::CannotChangeShard {
                 shard: name.clone(),
-                why: "it ends with its set, or merges with the one before it".into(),
+                why: Message::ShardNotDeletable.into(),
             });
         }
         self.stop_tenure(cx, id, Cause::Deleted);
@@ -189,7 +190,7 @@ impl State {
         let Some(node) = self.unrevoked(key)?.node.clone() else {
             return Err(Rejection::NotANode { session: key.id });
         };
-        validate::batch("the number of groups", groups.len())?;
+        validate::batch(Quantity::Groups, groups.len())?;
         let mut refused = Vec::new();
         // Most nodes stand in all their groups with the same spec: share what it makes of them.
         let mut candidacy = Candidacy {
@@ -229,7 +230,11 @@ impl State {
         let name = &group.key.name;
         let filed = self.node(node).expect("a live session's node is filed");
         if let Some((key, value)) = missing_label(group, filed) {
-            let why = format!("it lacks the label {key}={value}");
+            let why = Message::LacksLabel {
+                key: key.clone(),
+                value: value.clone(),
+            }
+            .into();
             return Err(Rejection::NotEligible {
                 group: name.clone(),
                 node: node.clone(),
@@ -240,7 +245,7 @@ impl State {
             return Err(Rejection::NotEligible {
                 group: name.clone(),
                 node: node.clone(),
-                why: "it does not host this shard".into(),
+                why: Message::NotAHost.into(),
             });
         }
         let before = group.contenders.get(&key.id).cloned();
@@ -300,7 +305,7 @@ impl State {
         if self.live(key).is_none() {
             return Err(Rejection::UnknownSession { session: key.id });
         }
-        validate::batch("the number of groups", groups.len())?;
+        validate::batch(Quantity::Groups, groups.len())?;
         let mut refused = Vec::new();
         for (at, name) in groups.iter().enumerate() {
             match self.groups.derived.names.get(name).copied() {

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use quorate_text::Message;
 use quorate_types::{
     Cause, ClusterTime, DeposeQuorum, FaultReport, Phase, SessionId, SessionKey, TenureId,
     TenureNumber,
@@ -89,23 +90,19 @@ impl State {
         validate::reason(reason)?;
         let id = self.reported(tenure)?;
         let group = self.by_id(id);
-        let refused = |why: &str| Rejection::MayNotReport {
+        let refused = |why: Message| Rejection::MayNotReport {
             group: group.key.name.clone(),
             session: key.id,
             why: why.into(),
         };
         let Some(node) = node.filter(|_| group.contenders.contains_key(&key.id)) else {
-            return Err(refused("it does not stand in the group"));
+            return Err(refused(Message::NotContending));
         };
         if group.holder() == Some(key.id) {
-            return Err(refused(
-                "it is the holder; a holder that cannot lead releases",
-            ));
+            return Err(refused(Message::ReportsItself));
         }
         if group.spec.depose_quorum == DeposeQuorum::Off {
-            return Err(refused(
-                "the group's spec does not let its contenders depose",
-            ));
+            return Err(refused(Message::DeposingOff));
         }
         match group.phase {
             Phase::Active | Phase::Draining => {}
@@ -115,7 +112,7 @@ impl State {
                 return Err(Rejection::WrongPhase {
                     group: group.key.name.clone(),
                     phase: group.phase,
-                    needed: "only who leads can be reported; who prepares has its deadline".into(),
+                    needed: Message::HolderNotActive.into(),
                 });
             }
         }
@@ -173,7 +170,7 @@ impl State {
             return Err(Rejection::WrongPhase {
                 group: group.key.name.clone(),
                 phase: group.phase,
-                needed: "a revocation is never taken back".into(),
+                needed: Message::RevocationFinal.into(),
             });
         }
         let found = group.tenure.as_ref();

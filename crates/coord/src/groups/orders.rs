@@ -1,5 +1,6 @@
 //! Operators' orders: transfers, admission of nodes, rebalancing.
 
+use quorate_text::Message;
 use quorate_types::{
     BATCH_MAX, Cause, GroupName, NodeAdmission, NodeName, Phase, Revision, TransferMode,
 };
@@ -18,42 +19,41 @@ impl State {
         let node = self
             .node(name)
             .ok_or_else(|| Rejection::UnknownNode { node: name.clone() })?;
-        let refuse = |why: String| Rejection::NotEligible {
+        let refuse = |why: Message| Rejection::NotEligible {
             group: group.key.name.clone(),
             node: name.clone(),
-            why,
+            why: why.into(),
         };
         let standing = node
             .session
             .and_then(|s| group.contenders.get(&s).map(|c| (s, c)));
         let Some((session, contender)) = standing else {
-            return Err(refuse("it does not stand in the group".into()));
+            return Err(refuse(Message::NotContending));
         };
         match self.admit(group, session, contender) {
             Ok(_) => {}
-            Err(Exclusion::SessionRevoked) => return Err(refuse("its session is revoked".into())),
-            Err(Exclusion::Withdrawing) => return Err(refuse("it has withdrawn".into())),
+            Err(Exclusion::SessionRevoked) => return Err(refuse(Message::SessionRevoked)),
+            Err(Exclusion::Withdrawing) => return Err(refuse(Message::Withdrawn)),
             Err(Exclusion::NotOpen { admission }) => {
-                return Err(refuse(format!("it is {admission:?}")));
+                return Err(refuse(Message::NodeNotOpen { admission }));
             }
             Err(Exclusion::Label { key, value }) => {
-                return Err(refuse(format!("it lacks the label {key}={value}")));
+                return Err(refuse(Message::LacksLabel { key, value }));
             }
-            Err(other) => return Err(refuse(format!("{other:?}"))),
+            // `admit` has no other reason.
+            Err(_) => return Err(refuse(Message::NotContending)),
         }
         let is_part = group.holder() == Some(session)
             || group.successor().is_some_and(|s| s.session == session);
         if !is_part && !node.has_tenure_room() {
-            return Err(refuse(format!(
-                "it holds as many tenures as it may ({})",
-                node.spec.max_tenures
-            )));
+            return Err(refuse(Message::TenureLimit {
+                limit: node.spec.max_tenures,
+            }));
         }
         if !is_part && group.is_prepared_for() && !node.has_preparing_room() {
-            return Err(refuse(format!(
-                "it prepares as many tenures as it may ({})",
-                node.spec.max_preparing
-            )));
+            return Err(refuse(Message::PreparingLimit {
+                limit: node.spec.max_preparing,
+            }));
         }
         Ok(())
     }
@@ -80,7 +80,7 @@ impl State {
             return Self::done();
         }
         if phase == Phase::Vacant && to.is_none() {
-            let needed = "nobody holds it; name a node to elect, or wait for an election".into();
+            let needed = Message::NoHolder.into();
             return Err(Rejection::WrongPhase {
                 group: name.clone(),
                 phase,
@@ -131,7 +131,7 @@ impl State {
         self.check_settled(id)?;
         let group = self.by_id(id);
         if group.pending.is_none() || !matches!(group.phase, Phase::Active | Phase::Draining) {
-            let needed = "no handover is pending that could be called off".into();
+            let needed = Message::NoHandover.into();
             return Err(Rejection::WrongPhase {
                 group: name.clone(),
                 phase: group.phase,

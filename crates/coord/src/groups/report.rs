@@ -8,9 +8,10 @@ use crate::groups::handover::Retry;
 use crate::groups::lifecycle::strike;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
+use quorate_text::{Message, Quantity};
 use quorate_types::{Cause, Phase, Position, Report, SessionKey, TenureId};
 
-fn wrong_phase(group: &Group, needed: &str) -> Rejection {
+fn wrong_phase(group: &Group, needed: Message) -> Rejection {
     Rejection::WrongPhase {
         group: group.key.name.clone(),
         phase: group.phase,
@@ -29,7 +30,7 @@ impl State {
         if self.live(key).is_none() {
             return Err(Rejection::UnknownSession { session: key.id });
         }
-        validate::batch("the number of reports", reports.len())?;
+        validate::batch(Quantity::Reports, reports.len())?;
         let mut refused = Vec::new();
         for (at, (tenure, report)) in reports.iter().enumerate() {
             if let Err(rejection) = self.report_one(cx, key, tenure, *report) {
@@ -77,26 +78,20 @@ impl State {
                 });
                 Ok(())
             }
-            Report::Ready { .. } => Err(wrong_phase(
-                group,
-                "only who prepares or is to succeed can be ready",
-            )),
+            Report::Ready { .. } => Err(wrong_phase(group, Message::CannotBeReady)),
             Report::Failed => self.report_failed(cx, id, key, is_holder, is_successor),
             // Applies even if the handover was called off: belief has ended (protocol, section 3).
             Report::Released { position } if is_holder => {
                 self.end_tenure(cx, id, Cause::Released, position);
                 Ok(())
             }
-            Report::Released { .. } => Err(wrong_phase(group, "only the holder can release")),
+            Report::Released { .. } => Err(wrong_phase(group, Message::CannotRelease)),
             Report::Declined if is_holder && group.phase == Phase::Draining => {
                 // The holder refused a transfer, so that is not tried again.
                 self.stop_drain(cx, id, Cause::Aborted, Retry::Later);
                 Ok(())
             }
-            Report::Declined => Err(wrong_phase(
-                group,
-                "only a handover can be declined, by the holder",
-            )),
+            Report::Declined => Err(wrong_phase(group, Message::CannotDecline)),
         }
     }
 
@@ -113,10 +108,7 @@ impl State {
             .as_ref()
             .is_some_and(|t| t.asked.contains_key(&key.id));
         if !is_asked {
-            return Err(wrong_phase(
-                group,
-                "only who is asked for its position, and while polling, can answer",
-            ));
+            return Err(wrong_phase(group, Message::NotPolled));
         }
         self.edit(id, |group| {
             let tenure = group.tenure_mut().expect("a polled group has a tenure");
@@ -143,10 +135,11 @@ impl State {
                         .as_ref()
                         .and_then(|t| t.node.clone())
                         .expect("a preparing tenure has a node");
-                    let why = format!(
-                        "it is at {}, its predecessor released at {}",
-                        position.0, required.0
-                    );
+                    let why = Message::BehindPredecessor {
+                        position: position.0,
+                        required: required.0,
+                    }
+                    .into();
                     return Err(Rejection::NotEligible {
                         group: group.key.name.clone(),
                         node,
@@ -156,10 +149,7 @@ impl State {
                 self.enter_active(cx, id, Cause::Ready);
                 Ok(())
             }
-            _ => Err(wrong_phase(
-                group,
-                "only who prepares or is to succeed can be ready",
-            )),
+            _ => Err(wrong_phase(group, Message::CannotBeReady)),
         }
     }
 
@@ -181,10 +171,7 @@ impl State {
             return Ok(());
         }
         if !is_successor && !is_asked {
-            return Err(wrong_phase(
-                group,
-                "only who prepares, is polled or is to succeed can fail; a holder releases",
-            ));
+            return Err(wrong_phase(group, Message::CannotFail));
         }
         let now = self.cluster_time;
         let node = self

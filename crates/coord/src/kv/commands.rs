@@ -4,6 +4,7 @@
 //! from a version of the state.
 
 use imbl::OrdMap;
+use quorate_text::{Message, Quantity};
 use quorate_types::{Cause, Principal, ReplicaId, SessionId};
 
 use crate::command::validate;
@@ -66,12 +67,19 @@ impl State {
         op: &KvOp,
     ) -> Outcome {
         // Outcomes of keyed requests are remembered, but a reply here may have megabytes.
-        if !matches!(request, RequestKey::Unkeyed | RequestKey::Internal) {
-            return Err(Rejection::OutOfBounds {
-                what: "the key of a request of the key space".into(),
-                found: format!("{request:?}"),
-                allowed: "none: it is never repeated".into(),
-            });
+        let key = match *request {
+            RequestKey::Unkeyed | RequestKey::Internal => None,
+            RequestKey::Caller(id) => Some(Message::CallerRequestKey { id }),
+            RequestKey::Session { session, seq } => {
+                Some(Message::SessionRequestKey { session, seq })
+            }
+        };
+        if let Some(key) = key {
+            return Err(Rejection::out_of_bounds(
+                Quantity::KvRequestKey,
+                key,
+                Message::NoRequestKey,
+            ));
         }
         self.check_open()?;
         if puts(op) {

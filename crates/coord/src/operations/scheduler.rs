@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_record::Change;
+use quorate_text::Message;
 use quorate_types::{
     NodeAdmission, NodeName, OperationNumber, OperationStep, Phase, StepCondition, StepPlace,
     TransferMode,
@@ -36,7 +37,7 @@ enum Next {
     /// Its node is back.
     Finish(usize),
     /// People have to decide.
-    Pause(String),
+    Pause(Message),
     Over,
 }
 
@@ -113,13 +114,11 @@ impl State {
             .all(|step| step.phase == StepPhase::Failed || step.is_over());
         let too_many = failed.len() > operation.plan.limits.failures as usize;
         if !failed.is_empty() && (too_many || is_stuck) {
-            let (at, node) = (failed[0], operation.steps[failed[0]].node.as_ref());
-            let node = node.map_or("no node", NodeName::as_str);
-            let others = match failed.len() - 1 {
-                0 => String::new(),
-                others => format!(", and {others} others"),
-            };
-            return Some(Next::Pause(format!("step {at} failed on {node}{others}")));
+            return Some(Next::Pause(Message::StepsFailed {
+                step: failed[0],
+                node: operation.steps[failed[0]].node.clone(),
+                others: failed.len() - 1,
+            }));
         }
         // The first stage with steps left, or the last if it undoes them.
         let stages = all().filter(|(_, (step, _))| !step.is_over());
@@ -299,18 +298,8 @@ impl State {
                     self.reopen(cx, &node);
                 }
             }
-            Next::Pause(why) => {
-                let operation = self.operation_mut(number).expect("it is under way");
-                operation.paused = Some(why.clone());
-                self.note_operation(cx, number, &format!("paused: {why}"));
-            }
-            Next::Over => {
-                let operation = self.operation_mut(number).expect("it is under way");
-                operation.is_over = true;
-                operation.paused = None;
-                let how = if operation.undoes { "undone" } else { "done" };
-                self.note_operation(cx, number, how);
-            }
+            Next::Pause(why) => self.pause_operation(cx, number, why),
+            Next::Over => self.end_operation(cx, number),
         }
     }
 
@@ -349,12 +338,35 @@ impl State {
         }
     }
 
-    fn note_operation(&mut self, cx: &mut Context<'_>, number: OperationNumber, how: &str) {
-        let title = &self.operation(number).plan.title;
+    fn pause_operation(&mut self, cx: &mut Context<'_>, number: OperationNumber, why: Message) {
+        let paused = self.text(why.clone());
+        let operation = self.operation_mut(number).expect("it is under way");
+        operation.paused = Some(paused);
+        let what = Message::OperationPaused {
+            operation: number,
+            title: operation.plan.title.clone(),
+            reason: Box::new(why),
+        };
         cx.notes.steps.push(Change::Step {
             operation: number,
             node: None,
-            what: format!("operation {number} ({title}) is {how}"),
+            what: what.into(),
+        });
+    }
+
+    fn end_operation(&mut self, cx: &mut Context<'_>, operation: OperationNumber) {
+        let found = self.operation_mut(operation).expect("it is under way");
+        found.is_over = true;
+        found.paused = None;
+        let title = found.plan.title.clone();
+        let what = match found.undoes {
+            true => Message::OperationUndone { operation, title },
+            false => Message::OperationDone { operation, title },
+        };
+        cx.notes.steps.push(Change::Step {
+            operation,
+            node: None,
+            what: what.into(),
         });
     }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_text::{Message, Quantity};
 use quorate_types::{
     ElectionPolicy, GroupName, NAME_BYTES_MAX, NodeName, Phase, SLOTS, SessionKey, ShardOrder,
     ShardSpec, Slots,
@@ -15,30 +16,15 @@ use crate::shards::{REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, Shar
 use crate::state::State;
 
 fn check_spec(spec: &ShardSpec) -> Result<(), Rejection> {
-    within("the number of replicas", spec.replicas, 1, REPLICAS_MAX)?;
+    within(Quantity::Replicas, spec.replicas, 1, REPLICAS_MAX)?;
     if let ElectionPolicy::Freshest {
         answers_min: Some(answers),
     } = spec.group.policy
     {
-        within(
-            "the number of answers before an election",
-            answers,
-            1,
-            spec.replicas,
-        )?;
+        within(Quantity::ShardAnswers, answers, 1, spec.replicas)?;
     }
-    within(
-        "how many replicas a node loads at once",
-        spec.loads_max,
-        1,
-        SHARDS_MAX,
-    )?;
-    within(
-        "how long a node may be away in milliseconds",
-        spec.away_max_ms,
-        1,
-        u64::from(u32::MAX),
-    )
+    within(Quantity::LoadsMax, spec.loads_max, 1, SHARDS_MAX)?;
+    within(Quantity::AwayMax, spec.away_max_ms, 1, u64::from(u32::MAX))
 }
 
 impl State {
@@ -49,9 +35,9 @@ impl State {
         count: u32,
         spec: &ShardSpec,
     ) -> Outcome {
-        within("the number of shards", count, 1, SHARDS_MAX)?;
+        within(Quantity::Shards, count, 1, SHARDS_MAX)?;
         within(
-            "the length of the set's name in bytes",
+            Quantity::SetNameSize,
             set.as_str().len(),
             1,
             NAME_BYTES_MAX - 8,
@@ -186,10 +172,7 @@ impl State {
             names.into_iter().flatten().any(|found| found == name)
         };
         if shard.is_moving() || self.shards.moving.iter().any(is_target) {
-            return Err(cannot(
-                name,
-                "it is being moved or merged; try again when it is settled",
-            ));
+            return Err(cannot(name, Message::ShardUnsettled));
         }
         Ok((id, Arc::clone(shard)))
     }
@@ -203,34 +186,36 @@ impl State {
     ) -> Result<(), Rejection> {
         let (id, shard) = self.find_settled(name)?;
         let hosts = |node: &NodeName| shard.replicas.iter().any(|it| it.node == *node);
-        if !hosts(from) || hosts(to) {
-            let (wrong, is) = if hosts(to) {
-                (to, "hosts it already")
-            } else {
-                (from, "does not host it")
-            };
-            return Err(cannot(name, format!("node {wrong:?} {is}")));
+        if hosts(to) {
+            return Err(cannot(name, Message::HasReplica { node: to.clone() }));
+        }
+        if !hosts(from) {
+            return Err(cannot(name, Message::HasNoReplica { node: from.clone() }));
         }
         let host = self
             .shards
             .hosts
             .get(to)
             .filter(|host| host.sets.contains(&shard.set));
-        let host =
-            host.ok_or_else(|| cannot(name, format!("node {to:?} hosts no shards of its set")))?;
-        if host.is_drained || host.away_since.is_some() {
-            let is = if host.is_drained { "drained" } else { "away" };
-            return Err(cannot(name, format!("node {to:?} is {is}")));
+        let host = host.ok_or_else(|| cannot(name, Message::HostNotInSet { node: to.clone() }))?;
+        if host.is_drained {
+            return Err(cannot(name, Message::HostDrained { node: to.clone() }));
+        }
+        if host.away_since.is_some() {
+            return Err(cannot(name, Message::HostAway { node: to.clone() }));
         }
         let spec = &self.shards.sets[&shard.set].spec;
         if let Some(label) = &spec.spread {
             let value = |node: &NodeName| self.shards.hosts.get(node)?.labels.get(label);
             let mut others = shard.replicas.iter().filter(|it| it.node != *from);
             if others.any(|it| value(&it.node) == host.labels.get(label)) {
-                let value = host.labels.get(label).map_or("", String::as_str);
+                let value = host.labels.get(label).cloned().unwrap_or_default();
                 return Err(cannot(
                     name,
-                    format!("it has a replica with {label}={value} already"),
+                    Message::SpreadConflict {
+                        label: label.clone(),
+                        value,
+                    },
                 ));
             }
         }
@@ -250,15 +235,10 @@ impl State {
         let (id, shard) = self.find_settled(name)?;
         let set = &self.shards.sets[&shard.set];
         let in_set = self.shards.shards.values().filter(|it| it.set == shard.set);
-        within(
-            "the number of shards",
-            in_set.count() + 1,
-            1,
-            SHARDS_MAX as usize,
-        )?;
+        within(Quantity::Shards, in_set.count() + 1, 1, SHARDS_MAX as usize)?;
         let middle = (shard.slots.from + shard.slots.to) / 2;
         if middle == shard.slots.from {
-            return Err(cannot(name, "it has a single slot"));
+            return Err(cannot(name, Message::SingleSlot));
         }
         let number = set.last + 1;
         let upper = shard_name(&shard.set, number);
@@ -296,7 +276,7 @@ impl State {
             .shards()
             .find(|(_, it)| it.set == lower.set && it.slots.from == lower.slots.to);
         let next = next.map(|(next, _)| next.clone());
-        let next = next.ok_or_else(|| cannot(name, "no shard has the slots after its own"))?;
+        let next = next.ok_or_else(|| cannot(name, Message::LastShard))?;
         let (id, _) = self.find_settled(&next)?;
         self.edit_shard(cx, id, |upper| {
             upper.merges_into = Some(name.clone());
@@ -327,14 +307,14 @@ impl State {
         self.unrevoked(key)?;
         let (upper, shard) = self.find_shard(name)?;
         let lower = shard.merges_into.clone();
-        let lower = lower.ok_or_else(|| cannot(name, "it does not merge"))?;
+        let lower = lower.ok_or_else(|| cannot(name, Message::NotMerging))?;
         let (lower, slots) = (self.find_shard(&lower)?.0, shard.slots);
         let leads = |id| {
             let group = self.by_id(id);
             group.phase == Phase::Active && group.holder() == Some(key.id)
         };
         if !leads(upper) || !leads(lower) {
-            return Err(cannot(name, "the session does not lead both shards"));
+            return Err(cannot(name, Message::NotLeadingBoth));
         }
         self.end_shard(cx, upper);
         self.edit_shard(cx, lower, |shard| shard.slots.to = slots.to);

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_text::Message;
 use quorate_types::{DriftBound, Revision};
 
 use crate::kv::commands::Alarms;
@@ -65,7 +66,10 @@ impl State {
         self.alarms = Alarms::new();
         self.members = Arc::default();
         self.record = Arc::new(self.record.of_new_cluster());
-        self.operations = Arc::new(self.operations.restored());
+        self.operations = Arc::new(
+            self.operations
+                .restored(&self.text(Message::ClusterRestored)),
+        );
         self.shards = Arc::new(self.shards.restored(self.cluster_time));
 
         self.rebuild();

@@ -102,7 +102,11 @@ fn the_record_tells_who_approved_a_change_and_who_overrode_it() {
         match &item.changes[0] {
             Change::Ordered {
                 what, approvals, ..
-            } => (item.by.to_string(), what.clone(), approvals.clone()),
+            } => (
+                item.by.to_string(),
+                what.as_stored().to_owned(),
+                approvals.clone(),
+            ),
             other => panic!("{other:?}"),
         }
     };
@@ -223,7 +227,7 @@ fn an_administrator_can_override_with_a_reason() {
     let [kept] = world.state.overrides() else {
         panic!("one change was overridden");
     };
-    assert_eq!(kept.what, "delete group \"jobs/1\"");
+    assert_eq!(kept.what.as_stored(), "delete group \"jobs/1\"");
     assert_eq!(kept.reason, "the disk is full");
 }
 

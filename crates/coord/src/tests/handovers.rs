@@ -218,7 +218,7 @@ fn a_transfer_to_who_cannot_lead_is_refused() {
     let before = w.revision();
     for (to, phrase) in [("d", "does not stand"), ("e", "")] {
         match w.apply(transfer(Some(to), TransferMode::Handover)) {
-            Err(Rejection::NotEligible { why, .. }) => assert!(why.contains(phrase)),
+            Err(Rejection::NotEligible { why, .. }) => assert!(why.as_stored().contains(phrase)),
             Err(Rejection::UnknownNode { .. }) => assert_eq!(to, "e"),
             other => panic!("{other:?}"),
         }

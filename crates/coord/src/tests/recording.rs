@@ -42,7 +42,9 @@ fn an_order_is_recorded_once_however_often_it_is_sent() {
     };
     assert_eq!(item.by.as_str(), "tester");
     let created = Change::Ordered {
-        what: "create group \"orders/1\"".to_owned(),
+        what: world.state.text(quorate_text::Message::CreateGroup {
+            group: group("orders/1"),
+        }),
         on: vec![Subject::Group(group("orders/1"))],
         approvals: None,
     };

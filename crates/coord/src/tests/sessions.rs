@@ -282,7 +282,7 @@ fn values_out_of_bounds_are_refused_and_change_nothing() {
         let shown = format!("{command:.40?}");
         match w.apply(command) {
             Err(Rejection::OutOfBounds { what: found, .. }) => {
-                assert!(found.contains(what), "{found}");
+                assert!(found.as_stored().contains(what), "{found:?}");
             }
             other => panic!("{shown}: {other:?}"),
         }

@@ -42,7 +42,7 @@ pub(crate) fn ask_for_members(change: &MemberChange) -> Command {
 fn override_view(made: &coord::Override) -> api::Override {
     api::Override {
         number: made.number,
-        what: made.what.clone(),
+        what: made.what.render(),
         asked_by: made.asked_by.clone(),
         by: made.by.clone(),
         reason: made.reason.clone(),
@@ -78,7 +78,7 @@ impl ApiState {
             waiting: waiting
                 .map(|(number, change)| api::WaitingChange {
                     number,
-                    what: change.change.describe(),
+                    what: change.change.describe().render(),
                     by: change.by.clone(),
                     asked_at_ms: change.asked_at.0,
                     left_ms: change.until.ms_since(now),

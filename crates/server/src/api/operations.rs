@@ -1,6 +1,7 @@
 //! Operations: starting and steering them, and what their agents ask for.
 
 use quorate_coord::{Command, Operation, Reply, State, StepPhase};
+use quorate_text::Text;
 use quorate_types::{Action, OperationNumber};
 use quorate_wire::api::{
     AgentView, ApiError, ApiErrorKind, Caller, Done, ListOperations, OfferSteps, OperationList,
@@ -60,7 +61,7 @@ fn view(
         by: operation.by.clone(),
         at_ms: operation.at.0,
         status: status(operation),
-        paused: operation.paused.clone(),
+        paused: operation.paused.as_ref().map(Text::render),
         steps: count(steps.len()),
         steps_done: count(steps.iter().filter(|step| step.is_over()).count()),
         each: match each {

@@ -1,6 +1,7 @@
 //! Items of the record in words, a line for each change.
 
 use quorate_record::{Approvals, Change, Item, ItemError, Move, Moved, Subject};
+use quorate_text::Text;
 use quorate_types::{Cause, Principal};
 use serde::{Serialize, Serializer};
 use serde_json::json;
@@ -99,6 +100,10 @@ fn allowed(approvals: &Approvals) -> String {
 
 /// The changes of an item.
 pub(super) fn lines(number: u64, item: &Item) -> Result<Vec<Line>, ItemError> {
+    lines_with(number, item, Text::render)
+}
+
+fn lines_with(number: u64, item: &Item, show: fn(&Text) -> String) -> Result<Vec<Line>, ItemError> {
     let line = |what: String| Line {
         number,
         at_ms: item.at.0,
@@ -117,8 +122,8 @@ pub(super) fn lines(number: u64, item: &Item) -> Result<Vec<Line>, ItemError> {
             } => lines.push(Line {
                 on: on.clone(),
                 ..line(match approvals {
-                    Some(approvals) => format!("{what}: {}", allowed(approvals)),
-                    None => what.clone(),
+                    Some(approvals) => format!("{}: {}", show(what), allowed(approvals)),
+                    None => show(what),
                 })
             }),
             Change::Elected { leader, votes } => {
@@ -140,11 +145,11 @@ pub(super) fn lines(number: u64, item: &Item) -> Result<Vec<Line>, ItemError> {
             }
             Change::Members(members) => lines.push(Line {
                 on: vec![Subject::Servers],
-                ..line(format!("the servers are {members}"))
+                ..line(format!("the servers are {}", show(members)))
             }),
             Change::Step { node, what, .. } => lines.push(Line {
                 on: node.iter().cloned().map(Subject::Node).collect(),
-                ..line(what.clone())
+                ..line(show(what))
             }),
             Change::SessionEnded { node, cause } => lines.push(Line {
                 on: vec![Subject::Node(node.clone())],
@@ -174,9 +179,11 @@ pub(super) fn lines(number: u64, item: &Item) -> Result<Vec<Line>, ItemError> {
     Ok(lines)
 }
 
-/// The changes of an item, as they are shown.
+/// The changes of an item for an exported file. Verifiers of every release compare these with the
+/// item, so messages keep their stored form.
 pub(super) fn texts(number: u64, item: &Item) -> Result<Vec<String>, ItemError> {
-    Ok(lines(number, item)?.iter().map(Line::text).collect())
+    let lines = lines_with(number, item, |text| text.as_stored().to_owned())?;
+    Ok(lines.iter().map(Line::text).collect())
 }
 
 impl Line {

@@ -1,0 +1,101 @@
+//! Messages for people inside replicated data: refusals, pause reasons and audit items.
+//!
+//! The state machine stores a [`Message`] as a [`Text`], and the edge calls [`Text::render`]. So
+//! servers whose wording differs still have the same state.
+
+mod english;
+mod level2;
+mod message;
+
+use quorate_types::FeatureLevel;
+use serde::{Deserialize, Serialize};
+
+pub use message::{Message, Quantity, StepEnd};
+
+/// The level from which messages are stored as data.
+const FEATURE_LEVEL_OF_DATA: FeatureLevel = FeatureLevel(3);
+
+/// A stored message: its JSON, or below feature level 3 the released sentence.
+///
+/// Both are strings, so that released programs can still decode and verify the audit log. A new
+/// binary encoding would be smaller, but would stop every auditor's tool at an upgrade.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Text(String);
+
+impl From<Message> for Text {
+    fn from(message: Message) -> Self {
+        Self(serde_json::to_string(&message).expect("plain data has an encoding"))
+    }
+}
+
+impl Text {
+    /// Converts a new text to the form that servers store at this level.
+    pub fn adapt_to(&mut self, level: FeatureLevel) {
+        if level < FEATURE_LEVEL_OF_DATA
+            && let Some(message) = self.message()
+        {
+            self.0 = level2::sentence(&message);
+        }
+    }
+
+    /// The data; `None` for a stored sentence, and for a message of a later release.
+    #[must_use]
+    pub fn message(&self) -> Option<Message> {
+        // Serde would also take an array, which a user's name may look like.
+        self.0
+            .starts_with('{')
+            .then(|| serde_json::from_str(&self.0).ok())?
+    }
+
+    /// The sentence for people. Never store it in replicated data.
+    #[must_use]
+    pub fn render(&self) -> String {
+        self.message()
+            .map_or_else(|| self.0.clone(), |message| message.render())
+    }
+
+    /// The stored form, which no release changes.
+    #[must_use]
+    pub fn as_stored(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Message {
+    /// The sentence for people. Never store it in replicated data.
+    #[must_use]
+    pub fn render(&self) -> String {
+        english::sentence(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn level_three_stores_data_and_level_two_the_released_sentence() {
+        let message = Message::AddUser {
+            name: "a\"b".into(),
+        };
+        let mut text = Text::from(message.clone());
+        text.adapt_to(FeatureLevel(3));
+        assert_eq!(text.as_stored(), r#"{"kind":"add_user","name":"a\"b"}"#);
+        assert_eq!(text.message(), Some(message));
+        text.adapt_to(FeatureLevel(2));
+        assert_eq!(text.as_stored(), r#"add user "a\"b""#);
+        assert_eq!(text.render(), text.as_stored());
+    }
+
+    #[test]
+    fn what_only_looks_like_a_message_is_shown_as_stored() {
+        for stored in [
+            r#"{"kind":"withdrawn"} paused it"#,
+            r#"["withdrawn"]"#,
+            r#"{"kind":"of_a_later_release"}"#,
+        ] {
+            assert_eq!(Text(stored.into()).render(), stored);
+        }
+    }
+}

@@ -1,0 +1,392 @@
+//! The messages, as data. Names of variants and fields are stored: add new ones, rename none.
+
+#![expect(missing_docs, reason = "`english` says what each variant means")]
+
+use quorate_types::{
+    AccessGrant, Action, ApprovalRule, ChangeNumber, GroupName, NodeAdmission, NodeName,
+    OperationNumber, OperationOrder, Principal, ReplicaId, RequestId, SessionId, SessionKey,
+    TransferMode,
+};
+use serde::{Deserialize, Serialize};
+
+/// A reason for a refusal or a pause, or a change for the audit log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Message {
+    // Values and limits.
+    Quantity {
+        of: Quantity,
+    },
+    Number {
+        value: u64,
+    },
+    Milliseconds {
+        value: u64,
+    },
+    Verbatim {
+        value: String,
+    },
+    Quoted {
+        value: String,
+    },
+    Character {
+        value: char,
+    },
+    Between {
+        min: u64,
+        max: u64,
+    },
+    AtMost {
+        max: u64,
+    },
+    AtLeast {
+        min: u64,
+    },
+    OneOf {
+        values: Vec<String>,
+    },
+    WaitingChangesLimit {
+        max: u64,
+    },
+    ApprovalTimeLimit,
+    RetentionLimit,
+    NoControlCharacters,
+    NoAnonymousUser,
+    NoAdminPrefix,
+    NoRequestKey,
+    CallerRequestKey {
+        id: RequestId,
+    },
+    SessionRequestKey {
+        session: SessionKey,
+        seq: u64,
+    },
+
+    // Refusals about groups.
+    NotContending,
+    SessionRevoked,
+    Withdrawn,
+    NodeNotOpen {
+        admission: NodeAdmission,
+    },
+    LacksLabel {
+        key: String,
+        value: String,
+    },
+    TenureLimit {
+        limit: u32,
+    },
+    PreparingLimit {
+        limit: u32,
+    },
+    BehindPredecessor {
+        position: u64,
+        required: u64,
+    },
+    NoHolder,
+    NoHandover,
+    CannotBeReady,
+    CannotRelease,
+    CannotDecline,
+    NotPolled,
+    CannotFail,
+    ReportsItself,
+    DeposingOff,
+    HolderNotActive,
+    RevocationFinal,
+
+    // Refusals about shards.
+    NotAHost,
+    ShardNotDeletable,
+    NotAShard,
+    HandoverNeeded,
+    ShardUnsettled,
+    HasReplica {
+        node: NodeName,
+    },
+    HasNoReplica {
+        node: NodeName,
+    },
+    HostNotInSet {
+        node: NodeName,
+    },
+    HostDrained {
+        node: NodeName,
+    },
+    HostAway {
+        node: NodeName,
+    },
+    SpreadConflict {
+        label: String,
+        value: String,
+    },
+    SingleSlot,
+    LastShard,
+    NotMerging,
+    NotLeadingBoth,
+
+    // Refusals, pauses and progress of operations.
+    StepNotSkippable {
+        step: u32,
+    },
+    StageFinal {
+        stage: String,
+    },
+    PausedBy {
+        user: Principal,
+    },
+    ClusterRestored,
+    StepsFailed {
+        step: usize,
+        node: Option<NodeName>,
+        others: usize,
+    },
+    StepEnded {
+        operation: OperationNumber,
+        title: String,
+        step: u32,
+        node: Option<NodeName>,
+        end: StepEnd,
+    },
+    OperationPaused {
+        operation: OperationNumber,
+        title: String,
+        reason: Box<Message>,
+    },
+    OperationDone {
+        operation: OperationNumber,
+        title: String,
+    },
+    OperationUndone {
+        operation: OperationNumber,
+        title: String,
+    },
+
+    // Commands, as the audit log and approvals show them.
+    CreateGroup {
+        group: GroupName,
+    },
+    CreateGroups {
+        count: usize,
+        first: GroupName,
+        last: GroupName,
+    },
+    CreateNoGroups,
+    UpdateGroup {
+        group: GroupName,
+    },
+    DeleteGroup {
+        group: GroupName,
+    },
+    Transfer {
+        group: GroupName,
+        to: Option<NodeName>,
+        mode: TransferMode,
+    },
+    AbortTransfer {
+        group: GroupName,
+    },
+    Rebalance {
+        prefix: String,
+    },
+    AdmitNode {
+        node: NodeName,
+        admission: NodeAdmission,
+    },
+    EndSession {
+        session: SessionId,
+    },
+    ActForSession {
+        session: SessionId,
+    },
+    RaiseAlarm {
+        alarm: String,
+        member: ReplicaId,
+    },
+    ClearAlarm {
+        alarm: String,
+        member: ReplicaId,
+    },
+    StartOperation {
+        title: String,
+        steps: usize,
+    },
+    SteerOperation {
+        operation: OperationNumber,
+        order: OperationOrder,
+    },
+    CreateShards {
+        set: GroupName,
+        count: u32,
+    },
+    MoveShard {
+        shard: GroupName,
+        from: NodeName,
+        to: NodeName,
+    },
+    RebalanceShards {
+        set: GroupName,
+    },
+    DrainHost {
+        node: NodeName,
+    },
+    FillHost {
+        node: NodeName,
+    },
+    SplitShard {
+        shard: GroupName,
+    },
+    MergeShard {
+        shard: GroupName,
+    },
+    DeleteShards {
+        set: GroupName,
+    },
+    ChangeShards {
+        set: GroupName,
+        replicas: u32,
+    },
+    OtherChange,
+    Members {
+        voters: Vec<String>,
+        outgoing: Option<Vec<String>>,
+        learners: Vec<String>,
+        witnesses: Vec<String>,
+    },
+
+    // Changes of access control.
+    AskForApprovals {
+        change: ChangeNumber,
+        command: Box<Message>,
+    },
+    Approve {
+        change: ChangeNumber,
+    },
+    Reject {
+        change: ChangeNumber,
+    },
+    Override {
+        change: ChangeNumber,
+        reason: String,
+    },
+    Grant {
+        user: Principal,
+        grant: AccessGrant,
+    },
+    Revoke {
+        user: Principal,
+        grant: AccessGrant,
+    },
+    AccessControl {
+        is_on: bool,
+    },
+    Require {
+        action: Action,
+        rule: Option<ApprovalRule>,
+    },
+    Record {
+        is_on: bool,
+    },
+    RecordKeys {
+        prefix: String,
+        is_on: bool,
+    },
+    KeepRecord {
+        kept_ms: Option<u64>,
+    },
+    Authentication {
+        is_on: bool,
+    },
+    AddUser {
+        name: String,
+    },
+    DeleteUser {
+        name: String,
+    },
+    ChangePassword {
+        name: String,
+    },
+    GrantRole {
+        user: String,
+        role: String,
+    },
+    RevokeRole {
+        user: String,
+        role: String,
+    },
+    AddRole {
+        name: String,
+    },
+    DeleteRole {
+        name: String,
+    },
+    GrantPermission {
+        role: String,
+    },
+    RevokePermission {
+        role: String,
+    },
+}
+
+/// How an attempt at a step of an operation ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StepEnd {
+    Done,
+    Undone,
+    Failed(String),
+}
+
+/// An input that has limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Quantity {
+    SessionTtl,
+    Alarms,
+    Groups,
+    Reports,
+    NodeWeight,
+    NodeSpecSize,
+    PrepareDeadline,
+    HandoverDeadline,
+    MinimumTenure,
+    Cooldown,
+    CooldownMax,
+    GroupWeight,
+    DeposeQuorum,
+    DeposeWindow,
+    PreferredLabels,
+    PollAnswers,
+    GroupSpecSize,
+    ReasonSize,
+    ReasonCharacter,
+    ConfigurationSize,
+    FeatureLevel,
+    KvRequestKey,
+    ShardHosts,
+    Replicas,
+    ShardAnswers,
+    LoadsMax,
+    AwayMax,
+    Shards,
+    SetNameSize,
+    Steps,
+    NodesAtOnce,
+    Tries,
+    NodesPerLabel,
+    StepArguments,
+    Operations,
+    Step,
+    AgentCommands,
+    Retention,
+    RecordedPrefixSize,
+    RecordedPrefixes,
+    ApprovedAction,
+    Approvals,
+    ApprovalTime,
+    ApproverRole,
+    WaitingChanges,
+    User,
+    AdminPrefix,
+    GrantPrefixSize,
+}
