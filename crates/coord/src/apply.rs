@@ -1,17 +1,19 @@
 //! Applies one entry: deadlines first, then the command. Each has a revision if it changed
 //! anything.
 
+use quorate_text::Quantity;
 use quorate_types::{Action, LogIndex, Revision, Term};
 
-use crate::command::{Command, Envelope};
+use crate::command::validate;
+use crate::command::{Command, Envelope, Subcommand};
 use crate::context::Context;
 use crate::event::Event;
 use crate::reply::{Outcome, Rejection, Reply, adapt_outcome};
 use crate::sessions::dedup::Recall;
 use crate::state::State;
 
-/// How often one entry carries on operations and shards, which leaderships wait for and which wait
-/// for leaderships. Two or three times suffice; a bound, because no entry may hold up all servers.
+/// Level 2 only: how often one entry alternates between elections and planning, which wait for each
+/// other. Two or three times suffice; a bound, because no entry may hold up all servers.
 const ROUNDS_MAX: usize = 100;
 
 impl State {
@@ -96,6 +98,10 @@ impl State {
             self.run_sweep(cx);
             self.run_balance(cx);
             self.settle_all(cx);
+            if self.has_planners() {
+                self.revoke_stale_orders(cx);
+                break;
+            }
             if !self.drive_operations(cx) && !self.move_shards(cx) {
                 break;
             }
@@ -115,6 +121,20 @@ impl State {
         Ok(Reply::Done {
             revision: Revision::ZERO,
         })
+    }
+
+    fn execute_in(
+        &mut self,
+        cx: &mut Context<'_>,
+        envelope: &Envelope,
+        command: &impl Subcommand,
+    ) -> Outcome {
+        validate::at_most(
+            Quantity::FeatureLevel,
+            command.feature_level().0,
+            self.feature_level.0,
+        )?;
+        command.apply(self, cx, envelope)
     }
 
     pub(crate) fn execute(
@@ -191,7 +211,7 @@ impl State {
                 term: stamp,
                 sessions,
             } => self.unmark_silent(term, *stamp, sessions),
-            Command::RaiseFeatureLevel { level } => self.raise_feature_level(*level),
+            Command::RaiseFeatureLevel { level } => self.raise_feature_level(cx, *level),
             Command::Access { change } => self.change_access(cx, &envelope.principal, change),
             // It is only ever kept for approvals. Without a rule there is nothing to do.
             Command::AskForMembers { .. } => Self::done(),
@@ -231,6 +251,8 @@ impl State {
                 self.allow(&envelope.principal, Action::Contend, Some(&shards))?;
                 self.host_shards(cx, *session, set, loads)
             }
+            Command::Shards(command) => self.execute_in(cx, envelope, command),
+            Command::Operations(command) => self.execute_in(cx, envelope, command),
             Command::ShardMerged { session, shard } => self.merged_shard(cx, *session, shard),
         }
     }

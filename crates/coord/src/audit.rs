@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::AccessChange;
 use crate::access::approvals::{AskedChange, Decision, WaitingChange};
 use crate::command::validate;
-use crate::command::{Command, Envelope, RequestKey};
+use crate::command::{Command, Envelope, RequestKey, Subcommand};
 use crate::context::Context;
 use crate::event::Event;
 use crate::kv::{AuthChange, KvChange};
@@ -441,6 +441,8 @@ impl Command {
             | Self::Alarm { .. }
             | Self::AskForMembers { .. }
             | Self::Decide { .. } => Some(Vec::new()),
+            Self::Shards(command) => command.audit().map(|(_, on)| on),
+            Self::Operations(command) => command.audit().map(|(_, on)| on),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::ExpireSessions { .. }

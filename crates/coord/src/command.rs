@@ -7,6 +7,8 @@ pub(crate) mod validate;
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_keys::{PublicKey, Signature};
+use quorate_record::Subject;
+use quorate_text::Message;
 use quorate_types::{
     Action, ChangeNumber, ClusterTime, ContenderSpec, ContractVersion, FeatureLevel, GroupName,
     GroupSpec, NodeAdmission, NodeName, OperationNumber, OperationOrder, OperationPlan, Principal,
@@ -17,8 +19,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::AccessChange;
 use crate::access::approvals::Decision;
+use crate::access::permissions::Needs;
+use crate::context::Context;
 use crate::kv::{AuthChange, KvCaller, KvOp};
+use crate::operations::command::OperationCommand;
+use crate::reply::Outcome;
 use crate::sessions::spec::NodeSpec;
+use crate::shards::command::ShardCommand;
+use crate::state::State;
 
 /// Identifies a request, so that retries take effect once (protocol, section 7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -352,6 +360,26 @@ pub enum Command {
         /// The shard that ends.
         shard: GroupName,
     },
+    /// A command about shards, from feature level 3 on.
+    Shards(ShardCommand),
+    /// A command about operations, from feature level 3 on.
+    Operations(OperationCommand),
+}
+
+/// The commands of one subsystem, which are defined entirely in its folder.
+pub(crate) trait Subcommand {
+    /// The level that must be in force.
+    fn feature_level(&self) -> FeatureLevel;
+    /// The permission that its caller needs.
+    fn needs(&self) -> Needs<'_>;
+    /// How the audit log and approvals show it, and what it concerns. `None`: it is not recorded.
+    fn audit(&self) -> Option<(Message, Vec<Subject>)>;
+    /// Its approximate encoded size.
+    fn size_bytes(&self) -> usize;
+    /// Roughly how many groups, sessions and keys it reads or changes.
+    fn effort(&self, state: &State) -> usize;
+    /// Makes the change. A refusal changes nothing.
+    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome;
 }
 
 /// Whether an alarm is raised or cleared.

@@ -8,8 +8,9 @@
 use quorate_text::{Message, Quantity, Text};
 use quorate_types::FeatureLevel;
 
-use crate::command::Command;
 use crate::command::validate;
+use crate::command::{Command, Subcommand};
+use crate::context::Context;
 use crate::reply::Outcome;
 use crate::state::State;
 
@@ -30,6 +31,9 @@ pub(crate) const FEATURE_LEVEL_OF_OPERATIONS: FeatureLevel = FeatureLevel(2);
 
 /// The level that has shards.
 pub(crate) const FEATURE_LEVEL_OF_SHARDS: FeatureLevel = FeatureLevel(2);
+
+/// The level from which shards and operations are planned outside apply.
+pub(crate) const FEATURE_LEVEL_OF_PLANNERS: FeatureLevel = FeatureLevel(3);
 
 /// The format byte for the contents of a feature level: of log entries, peer messages, snapshots,
 /// and the stored state that is digested.
@@ -64,6 +68,8 @@ impl Command {
             | Self::SteerShards { .. }
             | Self::HostShards { .. }
             | Self::ShardMerged { .. } => FEATURE_LEVEL_OF_SHARDS,
+            Self::Shards(command) => command.feature_level(),
+            Self::Operations(command) => command.feature_level(),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::RevokeSession { .. }
@@ -113,10 +119,21 @@ impl State {
         text
     }
 
-    pub(crate) fn raise_feature_level(&mut self, level: FeatureLevel) -> Outcome {
+    pub(crate) fn has_planners(&self) -> bool {
+        self.feature_level >= FEATURE_LEVEL_OF_PLANNERS
+    }
+
+    pub(crate) fn raise_feature_level(
+        &mut self,
+        cx: &mut Context<'_>,
+        level: FeatureLevel,
+    ) -> Outcome {
         validate::at_most(Quantity::FeatureLevel, level.0, FEATURE_LEVEL_MAX.0)?;
         // It never falls: an earlier leader's raise may be applied after a later one's.
         self.note_feature_level(level);
+        if self.has_planners() {
+            self.retire_level2_timers(cx);
+        }
         Self::done()
     }
 }

@@ -15,6 +15,7 @@ pub mod kv;
 mod level;
 mod members;
 mod operations;
+mod plan;
 mod reply;
 mod sessions;
 mod shards;
@@ -45,13 +46,19 @@ pub use groups::spread::SPREAD_DRAINS_MAX;
 pub use groups::standing::{DirectiveCursor, Place, Standing};
 pub use level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_OF_KEYS, format_of};
 pub use members::Election;
+pub use operations::actions::{OperationAction, OperationActionKind};
+pub use operations::command::OperationCommand;
+pub use operations::steps::Steps;
 pub use operations::{Agent, OPERATIONS_MAX, Operation, STEPS_MAX, Step, StepPhase};
+pub use plan::Plan;
 pub use reply::{Outcome, Rejection, Reply};
 pub use sessions::dedup::{DEDUP_ENTRIES_MAX, DEDUP_KEPT_MS_MIN, DEDUP_WINDOW_MS};
 pub use sessions::spec::{
     LEASE_ID_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, NodeSpec, TTL_MS_MAX, TTL_MS_MIN,
 };
 pub use sessions::{Load, Node, Session};
+pub use shards::actions::{ReplicaStep, ShardAction};
+pub use shards::command::ShardCommand;
 pub use shards::views::ShardPreview;
 pub use shards::{
     HOSTS_MAX, REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardAssignments, ShardHost,

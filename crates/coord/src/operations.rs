@@ -1,25 +1,32 @@
 //! Operations: what was ordered, how far it is, and which agents carry out steps
 //! (docs/operations.md).
 //!
-//! Deliberately absent: which step is next. That is `drive`.
+//! The `scheduler` proposes `actions` outside apply, which accepts them within the `budget`.
 
+pub(crate) mod actions;
+mod budget;
+pub(crate) mod command;
+mod level2;
+mod orders;
 mod scheduler;
+pub(crate) mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_record::Change;
 use quorate_text::{Message, Quantity, StepEnd, Text};
 use quorate_types::{
-    FencingToken, NodeAdmission, NodeName, OperationNumber, OperationOrder, OperationPlan,
-    OperationStep, Principal, Revision, SessionId, SessionKey, StepOrder, StepPlace, StepResult,
-    WallTime,
+    FencingToken, NodeAdmission, NodeName, OperationNumber, OperationPlan, OperationStep,
+    Principal, Revision, SessionId, SessionKey, StepOrder, StepPlace, StepResult, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::command::validate;
 use crate::context::Context;
-use crate::reply::{Outcome, Rejection, Reply};
+use crate::operations::steps::{StepMut, Steps};
+use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
 /// Most steps of an operation.
@@ -141,24 +148,56 @@ pub struct Operation {
     /// When, by the clock of the server that was asked.
     pub at: WallTime,
     /// Its steps.
-    pub steps: Vec<Step>,
+    pub steps: Steps,
     /// Why it begins no more steps.
     pub paused: Option<Text>,
     /// Whether it undoes what was done.
     pub undoes: bool,
     /// Whether nothing is left to do.
     pub is_over: bool,
+    /// The positions of the steps on each node that the plan names. Derived from the plan.
+    #[serde(skip)]
+    by_node: Arc<BTreeMap<NodeName, Vec<usize>>>,
 }
 
 impl Operation {
-    /// The value, such as a zone, by which a node counts towards `--per LABEL` while its agent is away.
-    pub(crate) fn label_of(&self, node: &NodeName) -> Option<&String> {
-        let mut steps = self.planned().zip(&self.steps);
-        let found = steps.find(|((_, planned), step)| {
-            let is_planned = matches!(&planned.on, StepPlace::Node(on) if on == node);
-            is_planned || step.node.as_ref() == Some(node)
-        });
-        found?.1.label.as_ref()
+    fn index_nodes(&mut self) {
+        let mut by_node: BTreeMap<NodeName, Vec<usize>> = BTreeMap::new();
+        for (at, step) in self.plan.steps().enumerate() {
+            if let StepPlace::Node(node) = &step.on {
+                by_node.entry(node.clone()).or_default().push(at);
+            }
+        }
+        self.by_node = Arc::new(by_node);
+    }
+
+    /// The stage of a step: the positions of its steps, and those steps in the plan.
+    fn stage_of(&self, at: usize) -> (Range<usize>, &[OperationStep]) {
+        let mut start = 0;
+        for stage in &self.plan.stages {
+            let end = start + stage.steps.len();
+            if at < end {
+                return (start..end, &stage.steps);
+            }
+            start = end;
+        }
+        unreachable!("step {at} is not in the plan")
+    }
+
+    fn planned_at(&self, at: usize) -> &OperationStep {
+        let (stage, steps) = self.stage_of(at);
+        &steps[at - stage.start]
+    }
+
+    /// The first stage with steps left, or the last one while undoing.
+    fn current_stage(&self) -> (Range<usize>, &[OperationStep]) {
+        let open = self.steps.open();
+        let next = if self.undoes {
+            open.get_max()
+        } else {
+            open.get_min()
+        };
+        next.map_or((0..0, &[]), |at| self.stage_of(*at))
     }
 
     /// The plan's steps, each with the place of its stage.
@@ -172,12 +211,18 @@ impl Operation {
 pub(crate) struct OperationStore {
     last: OperationNumber,
     operations: BTreeMap<OperationNumber, Arc<Operation>>,
-    agents: BTreeMap<NodeName, Agent>,
+    agents: Arc<BTreeMap<NodeName, Agent>>,
     /// The revision of the last change of an order.
     ordered_at: Revision,
 }
 
 impl OperationStore {
+    pub(crate) fn rebuild_index(&mut self) {
+        for operation in self.operations.values_mut() {
+            Arc::make_mut(operation).index_nodes();
+        }
+    }
+
     /// Whether there is nothing to carry out.
     pub(crate) fn is_idle(&self) -> bool {
         self.operations.values().all(|operation| operation.is_over)
@@ -186,7 +231,10 @@ impl OperationStore {
     pub(crate) fn check(&self, has_session: impl Fn(SessionId) -> bool) -> Result<(), String> {
         let mut busy = BTreeSet::new();
         for (number, operation) in &self.operations {
-            if *number > self.last || operation.steps.len() != operation.plan.steps().count() {
+            if *number > self.last
+                || operation.steps.is_empty()
+                || operation.steps.len() != operation.plan.steps().count()
+            {
                 return Err(format!("operation {number} does not match its plan"));
             }
             for step in operation.steps.iter().filter(|step| step.is_under_way()) {
@@ -208,44 +256,18 @@ impl OperationStore {
     /// For a restored cluster: it has no agents yet, and people look first.
     pub(crate) fn restored(&self, reason: &Text) -> Self {
         let mut store = self.clone();
-        store.agents.clear();
+        Arc::make_mut(&mut store.agents).clear();
         for operation in store.operations.values_mut().filter(|it| !it.is_over) {
             let operation = Arc::make_mut(operation);
             operation.paused = Some(reason.clone());
-            for step in operation
-                .steps
-                .iter_mut()
-                .filter(|step| step.is_under_way())
-            {
-                step.phase = StepPhase::Waiting;
-            }
+            operation.steps.edit_all(|step| {
+                if step.is_under_way() {
+                    step.phase = StepPhase::Waiting;
+                }
+            });
         }
         store
     }
-}
-
-fn check_plan(plan: &OperationPlan) -> Result<(), Rejection> {
-    validate::within(Quantity::Steps, plan.steps().count(), 1, STEPS_MAX)?;
-    let limits = &plan.limits;
-    let positive = [
-        (Quantity::NodesAtOnce, limits.at_once),
-        (Quantity::Tries, limits.tries),
-        (
-            Quantity::NodesPerLabel,
-            limits.per_label.as_ref().map_or(1, |(_, most)| *most),
-        ),
-    ];
-    for (what, found) in positive {
-        if found == 0 {
-            return Err(validate::beyond(what, found, Message::AtLeast { min: 1 }));
-        }
-    }
-    for step in plan.steps() {
-        if !step.arguments.is_empty() {
-            validate::within(Quantity::StepArguments, step.arguments.len(), 1, WORDS_MAX)?;
-        }
-    }
-    Ok(())
 }
 
 /// What an agent said, as far as it is kept.
@@ -280,9 +302,7 @@ impl State {
     pub fn orders_for(&self, session: SessionId) -> Vec<StepOrder> {
         let mut orders = Vec::new();
         for (number, operation) in self.operations().filter(|(_, it)| !it.is_over) {
-            for (at, (step, (_, planned))) in
-                operation.steps.iter().zip(operation.planned()).enumerate()
-            {
+            for (at, step) in operation.steps.under_way() {
                 if let StepPhase::Ordered {
                     session: by,
                     token,
@@ -290,6 +310,7 @@ impl State {
                 } = step.phase
                     && by == session
                 {
+                    let planned = operation.planned_at(at);
                     orders.push(StepOrder {
                         operation: number,
                         step: u32::try_from(at).expect("at most STEPS_MAX"),
@@ -306,55 +327,13 @@ impl State {
         orders
     }
 
-    pub(crate) fn start_operation(
-        &mut self,
-        cx: &mut Context<'_>,
-        by: &Principal,
-        at: WallTime,
-        plan: &OperationPlan,
-    ) -> Outcome {
-        check_plan(plan)?;
-        let under_way = self.operations().filter(|(_, it)| !it.is_over).count();
-        validate::at_most(Quantity::Operations, under_way + 1, OPERATIONS_MAX)?;
-        let steps = plan.steps().map(|planned| {
-            let mut step = Step::new();
-            if let StepPlace::Node(node) = &planned.on {
-                step.label = self.limit_label(plan, node).cloned();
-            }
-            step
-        });
-        let operation = Operation {
-            steps: steps.collect(),
-            plan: Arc::new(plan.clone()),
-            by: by.clone(),
-            at,
-            paused: None,
-            undoes: false,
-            is_over: false,
-        };
-        let store = Arc::make_mut(&mut self.operations);
-        store.last = store.last.next();
-        let number = store.last;
-        store.operations.insert(number, Arc::new(operation));
-        let over = store.operations.iter().filter(|(_, it)| it.is_over);
-        let over: Vec<_> = over.map(|(number, _)| *number).collect();
-        for old in over.iter().rev().skip(OVER_MAX) {
-            store.operations.remove(old);
-        }
-        self.touch_operations(cx);
-        Ok(Reply::OperationStarted {
-            revision: Revision::ZERO,
-            number,
-        })
-    }
-
     /// What the agent of a node says about the label by which an operation is limited.
     pub(crate) fn limit_label(&self, plan: &OperationPlan, node: &NodeName) -> Option<&String> {
         let (label, _) = plan.limits.per_label.as_ref()?;
         self.operations.agents.get(node)?.labels.get(label)
     }
 
-    /// Has the orders looked at again.
+    /// Marks the operations as changed, which wakes their agents.
     pub(crate) fn touch_operations(&mut self, cx: &mut Context<'_>) {
         let now = self.revision_next();
         Arc::make_mut(&mut self.operations).ordered_at = now;
@@ -374,97 +353,31 @@ impl State {
             .ok_or(Rejection::UnknownOperation { operation: number })
     }
 
-    pub(crate) fn steer_operation(
-        &mut self,
-        cx: &mut Context<'_>,
-        by: &Principal,
-        number: OperationNumber,
-        order: OperationOrder,
-    ) -> Outcome {
-        let mut cleared = Vec::new();
-        let paused = self.text(Message::PausedBy { user: by.clone() });
-        let operation = self.operation_mut(number)?;
-        match order {
-            OperationOrder::Pause => operation.paused = Some(paused),
-            OperationOrder::Resume => operation.paused = None,
-            OperationOrder::Retry => {
-                operation.paused = None;
-                for step in &mut operation.steps {
-                    step.failed = 0;
-                    if step.phase == StepPhase::Failed {
-                        step.phase = StepPhase::Waiting;
-                    }
-                }
-            }
-            OperationOrder::Skip(at) => {
-                validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
-                let step = &mut operation.steps[at as usize];
-                if !matches!(step.phase, StepPhase::Waiting | StepPhase::Failed) {
-                    return Err(Rejection::CannotSteer {
-                        operation: number,
-                        why: Message::StepNotSkippable { step: at }.into(),
-                    });
-                }
-                step.phase = StepPhase::Skipped;
-                cleared.extend(
-                    step.node
-                        .clone()
-                        .filter(|_| std::mem::take(&mut step.drained)),
-                );
-                operation.paused = None;
-            }
-            OperationOrder::Abort => {
-                let planned = operation.planned().zip(&operation.steps);
-                let begun = planned.filter(|(_, step)| step.attempt > 0);
-                let stages = begun.map(|((stage, _), _)| &operation.plan.stages[stage]);
-                if let Some(stage) = stages.into_iter().find(|stage| stage.is_final) {
-                    return Err(Rejection::CannotSteer {
-                        operation: number,
-                        why: Message::StageFinal {
-                            stage: stage.name.clone(),
-                        }
-                        .into(),
-                    });
-                }
-                operation.undoes = true;
-                operation.paused = None;
-                for step in &mut operation.steps {
-                    step.failed = 0;
-                    step.phase = match step.phase {
-                        StepPhase::Waiting | StepPhase::Clearing if step.attempt == 0 => {
-                            let drained = std::mem::take(&mut step.drained);
-                            cleared.extend(step.node.clone().filter(|_| drained));
-                            StepPhase::Skipped
-                        }
-                        StepPhase::Skipped => StepPhase::Skipped,
-                        StepPhase::Undone => StepPhase::Undone,
-                        // All others have begun, and may have taken effect.
-                        _ => StepPhase::Waiting,
-                    };
-                }
-            }
-        }
-        for node in cleared {
-            self.reopen(cx, &node);
-        }
-        self.touch_operations(cx);
-        Self::done()
-    }
-
     /// An operator decides about a node: steps that drained it do not open it again.
     pub(crate) fn keep_admission(&mut self, node: &NodeName) {
-        let has_drained = |step: &Step| step.drained && step.node.as_ref() == Some(node);
-        let steps = |operation: &Operation| operation.steps.iter().any(has_drained);
-        if !self.operations().any(|(_, operation)| steps(operation)) {
-            return;
+        let drained = self.operations().flat_map(|(number, operation)| {
+            let here = operation
+                .steps
+                .drained()
+                .filter(|(_, step)| step.node.as_ref() == Some(node));
+            here.map(move |(at, _)| (number, at))
+        });
+        for (number, at) in drained.collect::<Vec<_>>() {
+            self.step_mut(number, at).drained = false;
         }
-        let store = Arc::make_mut(&mut self.operations);
-        for operation in store.operations.values_mut().filter(|it| steps(it)) {
-            let steps = Arc::make_mut(operation).steps.iter_mut();
-            steps
-                .filter(|step| has_drained(step))
-                .for_each(|step| step.drained = false);
-        }
+    }
+
+    fn step_mut(&mut self, number: OperationNumber, at: usize) -> StepMut<'_> {
+        let operation = Arc::make_mut(&mut self.operations)
+            .operations
+            .get_mut(&number);
+        Arc::make_mut(operation.expect("the caller knows the operation"))
+            .steps
+            .edit(at)
+    }
+
+    fn running_operations(&self) -> impl Iterator<Item = (OperationNumber, &Operation)> {
+        self.operations().filter(|(_, it)| !it.is_over)
     }
 
     /// Lets a node that was drained for a step be elected again.
@@ -476,6 +389,38 @@ impl State {
             let opened = self.admit_node(cx, node, NodeAdmission::Open);
             opened.expect("a known node can be opened");
         }
+    }
+
+    fn pause_operation(&mut self, cx: &mut Context<'_>, number: OperationNumber, why: Message) {
+        let paused = self.text(why.clone());
+        let operation = self.operation_mut(number).expect("it is under way");
+        operation.paused = Some(paused);
+        let what = Message::OperationPaused {
+            operation: number,
+            title: operation.plan.title.clone(),
+            reason: Box::new(why),
+        };
+        cx.notes.steps.push(Change::Step {
+            operation: number,
+            node: None,
+            what: what.into(),
+        });
+    }
+
+    fn end_operation(&mut self, cx: &mut Context<'_>, operation: OperationNumber) {
+        let found = self.operation_mut(operation).expect("it is under way");
+        found.is_over = true;
+        found.paused = None;
+        let title = found.plan.title.clone();
+        let what = match found.undoes {
+            true => Message::OperationUndone { operation, title },
+            false => Message::OperationDone { operation, title },
+        };
+        cx.notes.steps.push(Change::Step {
+            operation,
+            node: None,
+            what: what.into(),
+        });
     }
 
     pub(crate) fn offer_steps(
@@ -503,8 +448,8 @@ impl State {
         if before != Some(&agent) {
             let store = Arc::make_mut(&mut self.operations);
             // A session works on one node.
-            store.agents.retain(|_, agent| agent.session != session.id);
-            store.agents.insert(node.clone(), agent);
+            Arc::make_mut(&mut store.agents).retain(|_, agent| agent.session != session.id);
+            Arc::make_mut(&mut store.agents).insert(node.clone(), agent);
             self.touch_operations(cx);
         }
         Self::done()
@@ -515,7 +460,7 @@ impl State {
         let mut agents = self.operations.agents.values();
         if agents.any(|agent| agent.session == session) {
             let store = Arc::make_mut(&mut self.operations);
-            store.agents.retain(|_, agent| agent.session != session);
+            Arc::make_mut(&mut store.agents).retain(|_, agent| agent.session != session);
             self.touch_operations(cx);
         }
     }
@@ -530,7 +475,7 @@ impl State {
         self.unrevoked(session)?;
         let operation = self.operation_mut(number)?;
         let (tries, title) = (operation.plan.limits.tries, operation.plan.title.clone());
-        let step = operation.steps.get_mut(at as usize).filter(|step| {
+        let step = operation.steps.get(at as usize).filter(|step| {
             let is_by =
                 matches!(step.phase, StepPhase::Ordered { session: by, .. } if by == session.id);
             is_by && step.attempt == attempt
@@ -542,6 +487,7 @@ impl State {
         let StepPhase::Ordered { undoes, .. } = step.phase else {
             unreachable!("only an ordered step was found");
         };
+        let mut step = operation.steps.edit(at as usize);
         let node = step.node.clone();
         let end = match result {
             StepResult::Running(said) => {
@@ -572,6 +518,7 @@ impl State {
             }
         };
         let is_undone = step.phase == StepPhase::Undone && std::mem::take(&mut step.drained);
+        drop(step);
         if let Some(node) = node.as_ref().filter(|_| is_undone) {
             self.reopen(cx, node);
         }

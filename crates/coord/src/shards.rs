@@ -1,28 +1,35 @@
 //! Shards: groups that only some nodes host, and which nodes these are (docs/shards.md).
 //!
-//! Deliberately absent: what operators order, which is `shard_orders`; where replicas belong, which is
-//! `placement`; and how they get there, which is `rehost`.
+//! Operators' `orders` and nodes' offers leave `requests` for a placement. The `planner` answers them
+//! and carries on moves by proposing `actions`, which apply validates.
 
-mod moves;
+pub(crate) mod actions;
+pub(crate) mod command;
+mod hosts;
+mod index;
+mod level2;
 mod orders;
-pub(crate) mod placement;
+mod placement;
+mod planner;
+pub(crate) mod requests;
 pub(crate) mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use imbl::OrdMap;
-use quorate_text::{Message, Quantity};
+use imbl::{OrdMap, OrdSet};
+use quorate_text::Message;
 use quorate_types::{
     BATCH_MAX, ClusterTime, GroupName, HostedShard, NodeName, Revision, SessionKey, ShardSpec,
     Slots,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::command::validate::within;
 use crate::context::Context;
 use crate::groups::GroupId;
-use crate::reply::{Outcome, Rejection};
+use crate::reply::Rejection;
+use crate::shards::index::Index;
+use crate::shards::requests::Requests;
 use crate::state::State;
 
 /// Most shards of a set.
@@ -32,10 +39,6 @@ const _: () = assert!(SHARDS_MAX as usize <= BATCH_MAX);
 pub const REPLICAS_MAX: u32 = 16;
 /// Most nodes that host shards.
 pub const HOSTS_MAX: usize = 1_000;
-/// How long the servers wait for more nodes to join before they give the first one something.
-const JOINING_MS: u64 = 1_000;
-/// How often nodes' loads are looked at.
-const LOADS_EVERY_MS: u64 = 60_000;
 
 /// Where a replica stands on its way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,18 +121,11 @@ pub struct ShardSet {
     pub spec: ShardSpec,
     /// The number of the last shard.
     last: u32,
-    /// When to look where replicas belong.
+    /// Level 2 only: when the next placement is due.
     plan_at: Option<ClusterTime>,
     /// Whether a snapshot was restored, which may not know where data went after it. Until an operator
     /// orders a rebalancing, no node is told to forget what only it knows of.
     is_restored: bool,
-}
-
-impl ShardSet {
-    /// Has the placement looked at by then.
-    pub(crate) fn plan_by(&mut self, at: ClusterTime) {
-        self.plan_at = Some(self.plan_at.map_or(at, |planned| planned.min(at)));
-    }
 }
 
 /// A node that hosts shards. It is remembered while it has any.
@@ -167,12 +163,19 @@ pub(crate) struct ShardStore {
     sets: BTreeMap<GroupName, ShardSet>,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     shards: OrdMap<GroupId, Arc<Shard>>,
-    hosts: BTreeMap<NodeName, Arc<ShardHost>>,
-    moving: BTreeSet<GroupId>,
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
+    hosts: OrdMap<NodeName, Arc<ShardHost>>,
+    #[serde(deserialize_with = "crate::snapshot::bounded::set")]
+    moving: OrdSet<GroupId>,
     /// The revision of the last change of any shard.
     changed_at: Revision,
-    /// When a replica counts as stuck, so that its node may load another.
+    /// Level 2 only: when a replica counts as stuck, so that its node may load another.
     stuck_at: Option<ClusterTime>,
+    /// Stored apart, with the parts of level 3.
+    #[serde(skip)]
+    requests: Requests,
+    #[serde(skip)]
+    index: Index,
 }
 
 impl ShardStore {
@@ -188,6 +191,9 @@ impl ShardStore {
                 return Err(format!("shard {id:?} is misfiled: {shard:?}"));
             }
         }
+        if !self.requests.sets().all(|set| self.sets.contains_key(set)) {
+            return Err("a set waits for a placement and does not exist".into());
+        }
         match self.moving.iter().all(|id| self.shards.contains_key(id)) {
             true => Ok(()),
             false => Err("a shard moves that does not exist".into()),
@@ -196,20 +202,25 @@ impl ShardStore {
 
     /// Forgets nodes that are away and whose sets are all deleted.
     pub(crate) fn forget_hosts(&mut self) {
-        let sets = &self.sets;
-        self.hosts.retain(|_, host| {
-            host.away_since.is_none() || host.sets.iter().any(|set| sets.contains_key(set))
-        });
+        for (node, host) in self.hosts.clone() {
+            if host.away_since.is_some() && !host.sets.iter().any(|set| self.sets.contains_key(set))
+            {
+                self.hosts.remove(&node);
+            }
+        }
     }
 
     /// For a restored cluster: all nodes have to come back.
-    pub(crate) fn restored(&self, now: ClusterTime) -> Self {
+    pub(crate) fn restored(&self, now: ClusterTime, has_planners: bool) -> Self {
         let mut store = self.clone();
-        for host in store.hosts.values_mut() {
-            Arc::make_mut(host).away_since = Some(now);
+        for (node, mut host) in self.hosts.clone() {
+            Arc::make_mut(&mut host).away_since = Some(now);
+            store.hosts.insert(node, host);
         }
         for set in store.sets.values_mut() {
-            set.plan_by(now.plus_ms(set.spec.away_max_ms));
+            if !has_planners {
+                set.plan_by(now.plus_ms(set.spec.away_max_ms));
+            }
             set.is_restored = true;
         }
         store
@@ -292,9 +303,9 @@ impl State {
     /// Both shards of each merge. Leadership of neither moves for balance.
     pub(crate) fn merging(&self) -> BTreeSet<GroupId> {
         let mut merging = BTreeSet::new();
-        for id in &self.shards.moving {
-            if let Some(into) = &self.shards.shards[id].merges_into {
-                merging.insert(*id);
+        for id in self.shards.index.all_linked() {
+            if let Some(into) = &self.shards.shards[&id].merges_into {
+                merging.insert(id);
                 merging.extend(self.group_id(into));
             }
         }
@@ -348,16 +359,13 @@ impl State {
         let node = found.node.as_ref().ok_or(Rejection::NotANode {
             session: session.id,
         })?;
-        let (mut hosted, mut others, mut count) = (Vec::new(), Vec::new(), 0);
-        for (id, shard) in &self.shards.shards {
-            let group = self.by_id(*id);
+        let (mut hosted, mut others) = (Vec::new(), Vec::new());
+        for id in self.shards.index.changed_after(known) {
+            let (shard, group) = (&self.shards.shards[&id], self.by_id(id));
             let name = &group.key.name;
             let told = shard.replicas.iter().filter(|replica| replica.is_told());
             let own = told.clone().find(|replica| replica.node == *node);
-            count += u32::from(own.is_some());
-            if shard.changed <= known {
-                continue;
-            }
+
             let Some(own) = own else {
                 if !self.shards.sets[&shard.set].is_restored {
                     others.push(name.clone());
@@ -378,7 +386,7 @@ impl State {
         Ok(ShardAssignments {
             hosted,
             others,
-            count,
+            count: self.shards.index.told(node),
             revision: self.shards.changed_at,
         })
     }
@@ -399,9 +407,11 @@ impl State {
         let now = self.revision_next();
         let store = Arc::make_mut(&mut self.shards);
         let shard = store.shards.get_mut(&id).expect("an edited shard exists");
+        store.index.remove(id, shard);
         let shard = Arc::make_mut(shard);
         change(shard);
         shard.changed = now;
+        store.index.add(id, shard);
         store.changed_at = now;
         match shard.is_moving() {
             true => store.moving.insert(id),
@@ -416,93 +426,17 @@ impl State {
             store.moving.insert(id);
         }
         store.changed_at = shard.changed;
+        store.index.add(id, &shard);
         store.shards.insert(id, Arc::new(shard));
     }
 
     pub(crate) fn unfile_shard(&mut self, id: GroupId) {
         let now = self.revision_next();
         let store = Arc::make_mut(&mut self.shards);
-        store.shards.remove(&id);
+        let shard = store.shards.remove(&id).expect("a removed shard exists");
+        store.index.remove(id, &shard);
         store.moving.remove(&id);
         store.changed_at = now;
-    }
-
-    pub(crate) fn host_shards(
-        &mut self,
-        cx: &mut Context<'_>,
-        key: SessionKey,
-        set: &GroupName,
-        loads: &[(GroupName, u32)],
-    ) -> Outcome {
-        let node = self.unrevoked(key)?.node.clone();
-        let node = node.ok_or(Rejection::NotANode { session: key.id })?;
-        if !self.shards.sets.contains_key(set) {
-            return Err(Rejection::UnknownShards { set: set.clone() });
-        }
-        let spec = &self
-            .node(&node)
-            .expect("a live session's node is filed")
-            .spec;
-        let known = self
-            .shards
-            .hosts
-            .get(&node)
-            .map(|host| host.as_ref().clone());
-        within(
-            Quantity::ShardHosts,
-            self.shards.hosts.len(),
-            0,
-            HOSTS_MAX - 1,
-        )
-        .or_else(|full| known.as_ref().map(|_| ()).ok_or(full))?;
-        let mut host = ShardHost {
-            sets: known
-                .as_ref()
-                .map(|host| host.sets.clone())
-                .unwrap_or_default(),
-            labels: spec.labels.clone(),
-            weight: spec.weight,
-            away_since: None,
-            is_drained: known.as_ref().is_some_and(|host| host.is_drained),
-        };
-        if known.as_ref().is_some_and(|host| host.away_since.is_some()) {
-            host.sets.retain(|set| self.shards.sets.contains_key(set));
-        }
-        host.sets.insert(set.clone());
-        let now = self.cluster_time;
-        let store = Arc::make_mut(&mut self.shards);
-        if known.as_ref() != Some(&host) {
-            store.hosts.insert(node, Arc::new(host));
-            self.plan_soon(set);
-            cx.changed = true;
-        }
-        for (name, load) in loads {
-            // It may have been merged or deleted meanwhile.
-            let Ok((id, shard)) = self.find_shard(name) else {
-                continue;
-            };
-            if shard.load == *load || self.by_id(id).holder() != Some(key.id) {
-                continue;
-            }
-            let store = Arc::make_mut(&mut self.shards);
-            let shard = store.shards.get_mut(&id).expect("it was found above");
-            Arc::make_mut(shard).load = (*load).max(1);
-            let set = store.sets.get_mut(set).expect("it was found above");
-            set.plan_by(now.plus_ms(LOADS_EVERY_MS));
-            cx.changed = true;
-        }
-        Self::done()
-    }
-
-    /// Has the placement of a set looked at, once others had the time to change, too.
-    pub(crate) fn plan_soon(&mut self, set: &GroupName) {
-        let at = self.cluster_time.plus_ms(JOINING_MS);
-        let store = Arc::make_mut(&mut self.shards);
-        store
-            .sets
-            .get_mut(set)
-            .expect("the caller knows the set")
-            .plan_by(at);
     }
 
     /// Whether a node may contend for a group: for a shard only if it hosts it.
@@ -511,22 +445,5 @@ impl State {
             let may = |it: &Replica| it.is_told() && it.phase != ReplicaPhase::Leaving;
             shard.replicas.iter().any(|it| may(it) && it.node == *node)
         })
-    }
-
-    /// Notes that a node's session ended. Others get its shards if it stays away.
-    pub(crate) fn miss_host(&mut self, node: &NodeName) {
-        if !self.shards.hosts.contains_key(node) {
-            return;
-        }
-        let now = self.cluster_time;
-        let store = Arc::make_mut(&mut self.shards);
-        let host = store.hosts.get_mut(node).expect("it was found above");
-        Arc::make_mut(host).away_since = Some(now);
-        for name in &host.sets {
-            if let Some(set) = store.sets.get_mut(name) {
-                set.plan_by(now.plus_ms(set.spec.away_max_ms));
-            }
-        }
-        store.forget_hosts();
     }
 }

@@ -19,7 +19,9 @@ use crate::groups::spread::{Balance, Sweep};
 use crate::groups::{GroupId, GroupStore};
 use crate::kv::commands::{ALARMS_MAX, Alarms};
 use crate::kv::{AuthStore, KvStore};
-use crate::level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_OF_ACCESS};
+use crate::level::{
+    FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_OF_ACCESS, FEATURE_LEVEL_OF_PLANNERS,
+};
 use crate::members::MemberStore;
 use crate::operations::OperationStore;
 use crate::sessions::dedup::Dedup;
@@ -46,7 +48,9 @@ pub(crate) struct Image {
 impl Serialize for Image {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let has_access = self.first.feature_level >= FEATURE_LEVEL_OF_ACCESS;
-        let mut parts = to.serialize_tuple(if has_access { 6 } else { 1 })?;
+        let has_planners = self.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS;
+        let mut parts =
+            to.serialize_tuple(1 + 5 * usize::from(has_access) + usize::from(has_planners))?;
         parts.serialize_element(&self.first)?;
         if has_access {
             parts.serialize_element(&self.access)?;
@@ -54,6 +58,9 @@ impl Serialize for Image {
             parts.serialize_element(&self.record)?;
             parts.serialize_element(&self.operations)?;
             parts.serialize_element(&self.shards)?;
+        }
+        if has_planners {
+            parts.serialize_element(self.shards.level3_part())?;
         }
         parts.end()
     }
@@ -88,11 +95,15 @@ impl<'de> Deserialize<'de> for Image {
                     image.operations = parts.next_element()?.ok_or_else(|| missing(4))?;
                     image.shards = parts.next_element()?.ok_or_else(|| missing(5))?;
                 }
+                if image.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS {
+                    let part = parts.next_element()?.ok_or_else(|| missing(6))?;
+                    Arc::make_mut(&mut image.shards).load_level3_part(part);
+                }
                 Ok(image)
             }
         }
 
-        from.deserialize_tuple(6, Parts)
+        from.deserialize_tuple(7, Parts)
     }
 }
 
@@ -198,6 +209,8 @@ impl TryFrom<Image> for State {
         };
         state.check_primary().map_err(ImageError)?;
         state.rebuild();
+        Arc::make_mut(&mut state.shards).rebuild_index();
+        Arc::make_mut(&mut state.operations).rebuild_index();
         let matches = state.check_names().and_then(|()| state.check_group_keys());
         matches.map_err(ImageError)?;
         state.sessions.check_requests().map_err(ImageError)?;
@@ -224,6 +237,7 @@ impl State {
             panic!("invariant broken at {:?}: {broken}", self.applied_index);
         }
         self.assert_indexes();
+        self.shards.assert_index();
         self.kv.check_invariants();
     }
 

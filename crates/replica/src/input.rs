@@ -10,6 +10,7 @@ use crate::call::{CallId, Request};
 use crate::comparison::StateDigest;
 use crate::large::LargeApplied;
 use crate::peer::PeerMessage;
+use crate::planning::Planned;
 
 /// One event for [`Replica::step`](crate::Replica::step).
 #[derive(Clone, Debug)]
@@ -86,6 +87,8 @@ pub enum Input {
     },
     /// The result of [`Output::Apply`](crate::Output::Apply).
     Applied(Box<LargeApplied>),
+    /// The result of [`Output::Plan`](crate::Output::Plan).
+    Planned(Planned),
     /// The host is overloaded, so this replica may stall at any time. Repeated while that is the
     /// case.
     MayStall {

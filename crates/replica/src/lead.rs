@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_consensus::{Output as Order, RoundId, TransferError};
-use quorate_coord::{Command, Envelope, Event, RequestKey};
+use quorate_coord::{Command, Envelope, Event, RequestKey, State};
 use quorate_types::{
     ClusterTime, ContractVersion, FeatureLevel, LogIndex, Principal, SessionId, SessionKey, Term,
     Time, TraceId, WallTime,
@@ -16,6 +16,7 @@ use crate::call::{Proposal, Refusal, Request, Response};
 use crate::lease::{Leases, Logged};
 use crate::output::Output;
 use crate::pending::{Confirming, Origin, Queued};
+use crate::planning::Planning;
 use crate::renewal::Renewal;
 use crate::replica::Replica;
 use crate::revocation::Revoked;
@@ -108,6 +109,7 @@ pub(crate) struct Serving {
     /// No own command is proposed before this, because the log refused one.
     retry_at: Time,
     spread: SpreadPace,
+    pub(crate) planning: Planning,
 }
 
 impl Serving {
@@ -116,6 +118,15 @@ impl Serving {
     fn stamp_at(&self, now: Time) -> ClusterTime {
         let (base, since) = self.stamp;
         base.plus_ms(u64::try_from(now.since(since).as_millis()).unwrap_or(u64::MAX))
+    }
+
+    /// The next cluster time that the state or the planners wait for.
+    fn next_advance(&self, state: &State) -> Option<ClusterTime> {
+        state
+            .next_deadline()
+            .into_iter()
+            .chain(self.planning.awaited_time(state))
+            .min()
     }
 
     /// When cluster time will reach `at`.
@@ -171,12 +182,15 @@ impl Replica {
     pub(crate) fn lead_deadline(&self, lead: &Lead) -> Option<Time> {
         let serving = lead.serving.as_ref()?;
         let advance = match serving.advance {
-            None => self.state.next_deadline().map(|at| serving.time_of(at)),
+            None => serving
+                .next_advance(&self.state)
+                .map(|at| serving.time_of(at)),
             Some(_) => None,
         };
         let due = [
             serving.leases.next_due(),
             self.revocations.next_due(),
+            serving.planning.next_due(&self.state),
             advance,
         ]
         .into_iter()
@@ -208,6 +222,7 @@ impl Replica {
         self.end_revoked(now, orders);
         self.advance(now, orders);
         self.spread(now, orders);
+        self.plan(now, orders, out);
         self.follow_policies(now, orders);
         self.raise_level(now, orders);
     }
@@ -234,6 +249,7 @@ impl Replica {
             renewal,
             retry_at: Time::ZERO,
             spread: SpreadPace::new(),
+            planning: Planning::default(),
         });
     }
 
@@ -722,9 +738,8 @@ impl Replica {
             .as_ref()
             .and_then(|lead| lead.serving.as_ref())
             .expect("it serves");
-        let due = self
-            .state
-            .next_deadline()
+        let due = serving
+            .next_advance(&self.state)
             .is_some_and(|at| at <= serving.stamp_at(now));
         if !due || serving.advance.is_some() || !self.may_propose(now) {
             return;

@@ -9,6 +9,7 @@ use quorate_types::{ClusterTime, LogIndex, ReplicaId, Revision, Term, TraceId, W
 use crate::call::{CallId, Response};
 use crate::large::LargeEntry;
 use crate::peer::PeerMessage;
+use crate::planning::PlanRequest;
 
 /// An order to the server around the replica.
 #[derive(Clone, Debug)]
@@ -45,6 +46,9 @@ pub enum Output {
     /// Run [`LargeEntry::apply`] on another thread, then pass
     /// [`Input::Applied`](crate::Input::Applied).
     Apply(Box<LargeEntry>),
+    /// Run [`PlanRequest::run`] on another thread, then pass
+    /// [`Input::Planned`](crate::Input::Planned).
+    Plan(Box<PlanRequest>),
     /// Publish a new version for reads and watches, which never block apply.
     Publish(Published),
     /// Encode this and save it durably, off the step thread, then pass

@@ -175,6 +175,7 @@ impl Replica {
             Input::Applied(applied) => {
                 self.on_large_applied(now, *applied, &mut orders, out);
             }
+            Input::Planned(planned) => self.on_planned(now, planned),
             Input::HandOver => {
                 // This fails if we do not lead or nobody can take over. Then nothing is left to do.
                 let _ = self.consensus.transfer(now, None, &mut orders);

@@ -6,6 +6,7 @@ mod comparison;
 mod large;
 mod levels;
 mod members;
+mod planning;
 mod relay;
 mod silence;
 mod spreading;
@@ -27,8 +28,8 @@ use quorate_types::{
 };
 
 use crate::{
-    Boot, CallId, Config, Input, LargeEntry, Output, PeerMessage, Proposal, Refusal, Replica,
-    Request, Response, StateDigest,
+    Boot, CallId, Config, Input, LargeEntry, Output, PeerMessage, PlanRequest, Planned, Proposal,
+    Refusal, Replica, Request, Response, StateDigest,
 };
 
 const TTL: Duration = Duration::from_secs(1);
@@ -58,6 +59,8 @@ struct Cluster {
     rotten: BTreeSet<ReplicaId>,
     /// Replicas that apply large entries only when a test says so, and the entries waiting there.
     slow: BTreeMap<ReplicaId, VecDeque<Box<LargeEntry>>>,
+    /// Replicas with another planner than the shipped one.
+    planners: BTreeMap<ReplicaId, fn(&PlanRequest) -> Planned>,
     /// How many states were digested.
     digested: usize,
     /// Why replicas stopped. They are paused then.
@@ -96,6 +99,7 @@ impl Cluster {
             events: Vec::new(),
             rotten: BTreeSet::new(),
             slow: BTreeMap::new(),
+            planners: BTreeMap::new(),
             digested: 0,
             stopped: BTreeMap::new(),
             calls: 0,
@@ -148,6 +152,10 @@ impl Cluster {
                         Some(waiting) => waiting.push_back(entry),
                         None => inputs.push_back(Input::Applied(Box::new(entry.apply()))),
                     },
+                    Output::Plan(request) => {
+                        let planner = self.planners.get(&id).copied().unwrap_or(PlanRequest::run);
+                        inputs.push_back(Input::Planned(planner(&request)));
+                    }
                     Output::Fatal(error) => {
                         self.paused.insert(id);
                         self.stopped.insert(id, error);

@@ -32,6 +32,10 @@ pub(crate) struct Metrics {
     pub(crate) step_seconds: Histogram,
     pub(crate) step_busy_seconds: Gauge,
     pub(crate) large_apply_seconds: Histogram,
+    pub(crate) planner_seconds: Histogram,
+    pub(crate) planner_busy: Gauge,
+    pub(crate) planner_actions: Counter,
+    pub(crate) planner_failures: Counter,
     pub(crate) step_stalls: Counter,
     pub(crate) step_stalled_seconds: Gauge,
     pub(crate) queue_vital: Gauge,
@@ -191,6 +195,19 @@ impl Metrics {
             large_apply_seconds: seconds(
                 "quorate_large_apply_seconds",
                 "Time to apply one large entry on a thread of its own.",
+            ),
+            planner_seconds: seconds(
+                "quorate_planner_seconds",
+                "Time to plan shard moves and operations once.",
+            ),
+            planner_busy: gauge("quorate_planner_busy", "1 while a plan is being made."),
+            planner_actions: counter(
+                "quorate_planner_actions_total",
+                "Actions that the planners proposed.",
+            ),
+            planner_failures: counter(
+                "quorate_planner_failures_total",
+                "Plans that ended in a panic.",
             ),
             step_busy_seconds: gauge(
                 "quorate_step_busy_seconds",

@@ -30,7 +30,7 @@ use crate::threads::scrub::Scrubber;
 use crate::threads::snapshot::SnapshotWorker;
 use crate::threads::step::{Reach, RoleView, StepThread};
 use crate::threads::watchdog::{self, Watched};
-use crate::threads::{apply, record as recording, scrub, snapshot, writer};
+use crate::threads::{apply, planner, record as recording, scrub, snapshot, writer};
 use crate::tls::{Ports, TlsError};
 use crate::{clock, probes, record, upkeep};
 
@@ -309,6 +309,8 @@ fn start(
     let (apply, apply_thread) =
         apply::spawn(Arc::clone(&inbox), Arc::clone(&metrics), stop.clone())
             .map_err(StartError::System)?;
+    let planner =
+        planner::spawn(Arc::clone(&inbox), Arc::clone(&metrics)).map_err(StartError::System)?;
     let scrubber = Scrubber {
         log: disks.0,
         snapshots: disks.1,
@@ -333,6 +335,7 @@ fn start(
         writer,
         snapshots: snapshot_jobs,
         apply,
+        planner,
         record,
         peers: Arc::clone(&peers),
         publisher: Arc::clone(&publisher),

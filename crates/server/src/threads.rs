@@ -5,6 +5,7 @@
 pub(crate) mod apply;
 pub(crate) mod crowding;
 pub(crate) mod inbox;
+pub(crate) mod planner;
 pub(crate) mod record;
 pub(crate) mod scrub;
 pub(crate) mod snapshot;

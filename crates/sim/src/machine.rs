@@ -48,6 +48,8 @@ pub(crate) enum Job {
         entry: Box<LargeEntry>,
         since: Moment,
     },
+    /// Run the planners.
+    Plan(Box<quorate_replica::PlanRequest>),
     /// Write a received piece of a snapshot.
     Receive {
         meta: SnapshotMeta,
@@ -443,6 +445,11 @@ impl World {
             Output::DigestState { index, state } => {
                 self.later(server, Job::Digest { index, state });
             }
+            Output::Plan(request) => self.after(
+                server,
+                std::time::Duration::from_millis(1),
+                Job::Plan(request),
+            ),
             Output::Apply(entry) => {
                 let (tag, numbers) = note(6, entry.index().0, 0);
                 self.trace.note(now, tag, numbers, || {
@@ -517,7 +524,7 @@ impl World {
         // before the transfer ends, and would have to send one snapshot after another.
         let syncs = match &job {
             Job::Save { .. } => true,
-            Job::Digest { .. } | Job::Apply { .. } => false,
+            Job::Digest { .. } | Job::Apply { .. } | Job::Plan(_) => false,
             Job::Receive {
                 offset,
                 total,
@@ -639,6 +646,7 @@ impl World {
                 self.stats.fault("state digested");
                 self.step(server, Input::StateDigested { index, digest });
             }
+            Job::Plan(request) => self.step(server, Input::Planned(request.run())),
             Job::Apply { entry, since } => self.applied_apart(server, *entry, since),
             Job::Receive {
                 meta,

@@ -4,7 +4,7 @@ use quorate_types::{
     Action, GroupName, GroupSpec, NodeAdmission, SessionKey, ShardOrder, TransferMode,
 };
 
-use crate::command::Command;
+use crate::command::{Command, Subcommand};
 
 /// What a command needs of its caller.
 #[derive(Debug)]
@@ -25,6 +25,8 @@ impl Command {
     /// Every variant is listed, so that a new one cannot be forgotten.
     pub(crate) fn needs(&self) -> Needs<'_> {
         match self {
+            Self::Shards(command) => command.needs(),
+            Self::Operations(command) => command.needs(),
             Self::OpenSession { .. } => Needs::Contend,
             Self::CloseSession { session }
             | Self::Contend { session, .. }

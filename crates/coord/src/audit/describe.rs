@@ -5,7 +5,7 @@ use quorate_types::ShardOrder;
 
 use crate::access::AccessChange;
 use crate::access::approvals::Decision;
-use crate::command::{AlarmAction, AlarmKind, Command};
+use crate::command::{AlarmAction, AlarmKind, Command, Subcommand};
 use crate::kv::AuthChange;
 
 impl Command {
@@ -107,6 +107,12 @@ impl Command {
                     replicas: spec.replicas,
                 },
             },
+            Self::Shards(command) => command
+                .audit()
+                .map_or(Message::OtherChange, |(what, _)| what),
+            Self::Operations(command) => command
+                .audit()
+                .map_or(Message::OtherChange, |(what, _)| what),
             _ => Message::OtherChange,
         }
     }

@@ -4,7 +4,7 @@
 
 use quorate_types::SessionId;
 
-use crate::command::{Command, Envelope};
+use crate::command::{Command, Envelope, Subcommand};
 use crate::kv::{KeyRange, KvOp};
 use crate::state::State;
 
@@ -18,9 +18,13 @@ impl State {
         let due = timers.take_while(|at| *at <= now).take(enough).count();
         let is_planned = self.shards_deadline().is_some_and(|at| at <= now);
         let planned = if is_planned { self.shards().count() } else { 0 };
-        // Each change may let any of them go on.
+        // At level 2, each change may let any moving shard go on.
         let is_kv = matches!(envelope.command, Command::Kv { .. });
-        let moving = if is_kv { 0 } else { self.shards_moving() };
+        let moving = if is_kv || self.has_planners() {
+            0
+        } else {
+            self.shards_moving()
+        };
         let due = due.saturating_add(planned).saturating_add(moving);
         due.saturating_add(self.command_effort(&envelope.command, enough))
     }
@@ -57,14 +61,17 @@ impl State {
             // It may look at every group that is held.
             Command::Rebalance { .. } => self.group_count(),
             Command::StartOperation { plan } => plan.steps().count(),
+            Command::SteerOperation { operation, .. } => self.steering_effort(*operation),
             Command::CreateShards { count, .. } => *count as usize,
-            Command::SteerShards { .. } => self.shards().count(),
+            Command::SteerShards { .. } => self.shards().take(enough).count(),
             Command::HostShards { loads, .. } => loads.len(),
             Command::Kv { op, .. } => self.kv_effort(op, enough),
             Command::Advance => self.kv.sweep_effort(),
             Command::Decide { change, .. } => self
                 .asked_command(*change)
                 .map_or(1, |command| self.command_effort(command, enough)),
+            Command::Shards(command) => command.effort(self),
+            Command::Operations(command) => command.effort(self),
             Command::OpenSession { .. }
             | Command::UpdateGroup { .. }
             | Command::DeleteGroup { .. }
@@ -81,7 +88,6 @@ impl State {
             | Command::RaiseFeatureLevel { .. }
             | Command::MemberKeys { .. }
             | Command::Elected { .. }
-            | Command::SteerOperation { .. }
             | Command::OfferSteps { .. }
             | Command::ReportStep { .. }
             | Command::ShardMerged { .. } => 1,

@@ -4,7 +4,7 @@ use quorate_types::{NAME_BYTES_MAX, OperationStep, Payload, StepResult};
 
 use crate::access::AccessChange;
 use crate::access::approvals::Decision;
-use crate::command::{Command, Envelope};
+use crate::command::{Command, Envelope, Subcommand};
 use crate::kv::{Compare, CompareTarget, KeyRange, KeyValue, KvCaller, KvOp, KvOpReply};
 use crate::reply::Reply;
 use crate::sessions::spec::NodeSpec;
@@ -179,6 +179,8 @@ impl Command {
                 Decision::Override { reason } => reason.len(),
                 Decision::Approve | Decision::Reject => 0,
             },
+            Command::Shards(command) => command.size_bytes(),
+            Command::Operations(command) => command.size_bytes(),
             Command::MemberKeys { keys } => keys.len() * 40,
             Command::Elected { votes, .. } => votes.len() * 72,
             Command::CloseSession { .. }

@@ -266,6 +266,7 @@ impl State {
         if is_new {
             self.note_contending(key.id, id, true);
         }
+        self.on_contending(cx, id, node);
         cx.changed = true;
         cx.dirty.insert(id);
         if returns

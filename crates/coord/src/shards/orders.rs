@@ -12,6 +12,7 @@ use crate::command::validate::within;
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::reply::{Outcome, Rejection};
+use crate::shards::requests::Trigger;
 use crate::shards::{REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardSet, cannot};
 use crate::state::State;
 
@@ -50,12 +51,13 @@ impl State {
         let filed = ShardSet {
             spec: spec.clone(),
             last: count - 1,
-            plan_at: Some(self.cluster_time),
+            plan_at: None,
             is_restored: false,
         };
         Arc::make_mut(&mut self.shards)
             .sets
             .insert(set.clone(), filed);
+        self.request_placement(cx, set, Trigger::Created);
         for (number, name) in (0..).zip(&names) {
             let shard = Shard {
                 set: set.clone(),
@@ -87,7 +89,7 @@ impl State {
                         self.edit_shard(cx, id, |_| ());
                     }
                 }
-                self.plan_shards(cx, set, true);
+                self.request_placement(cx, set, Trigger::Rebalance);
             }
             ShardOrder::Drain { node } => self.drain_host(cx, node, true)?,
             ShardOrder::Fill { node } => self.drain_host(cx, node, false)?,
@@ -103,6 +105,7 @@ impl State {
                 }
                 let store = Arc::make_mut(&mut self.shards);
                 store.sets.remove(set);
+                store.requests.forget(set);
                 // Nodes that are here will host a new set of this name.
                 store.forget_hosts();
             }
@@ -136,7 +139,7 @@ impl State {
         Arc::make_mut(host).is_drained = is_drained;
         for set in host.sets.clone() {
             if self.shards.sets.contains_key(&set) {
-                self.plan_shards(cx, &set, false);
+                self.request_placement(cx, &set, Trigger::Order);
             }
         }
         Ok(())
@@ -159,19 +162,15 @@ impl State {
         }
         let sets = &mut Arc::make_mut(&mut self.shards).sets;
         sets.get_mut(name).expect("it was found above").spec = spec.clone();
-        self.plan_shards(cx, name, false);
+        self.request_placement(cx, name, Trigger::Order);
         Ok(())
     }
 
     /// A shard that neither moves nor merges.
     fn find_settled(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
         let (id, shard) = self.find_shard(name)?;
-        let is_target = |it: &GroupId| {
-            let other = &self.shards.shards[it];
-            let names = [&other.merges_into, &other.split_from];
-            names.into_iter().flatten().any(|found| found == name)
-        };
-        if shard.is_moving() || self.shards.moving.iter().any(is_target) {
+        let mut linked = self.shards.index.linked_to(name);
+        if shard.is_moving() || linked.any(|other| self.shards.moving.contains(&other)) {
             return Err(cannot(name, Message::ShardUnsettled));
         }
         Ok((id, Arc::clone(shard)))

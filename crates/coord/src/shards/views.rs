@@ -53,7 +53,12 @@ impl State {
             let into = shard.merges_into.as_ref()?;
             Some(format!("its leader moves the data to {into:?}"))
         };
+        let unplaced = || {
+            self.awaits_placement(&shard.set)
+                .then(|| "the leading server is still planning the last order".to_owned())
+        };
         let why = moves
+            .or_else(unplaced)
             .or_else(|| self.lacks_replicas(shard))
             .or_else(stays)
             .or_else(merges);
@@ -109,6 +114,7 @@ impl State {
         let mut twin = self.clone();
         let mut events = Vec::new();
         twin.steer_shards(&mut Context::new(&mut events), order)?;
+        twin.place_ordered_sets();
         let mut moves = Vec::new();
         for (id, after) in &twin.shards.shards {
             let Some(before) = self.shards.shards.get(id).filter(|it| *it != after) else {

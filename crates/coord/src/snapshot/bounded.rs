@@ -7,7 +7,7 @@
 use std::fmt;
 use std::marker::PhantomData;
 
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use litemap::LiteMap;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -66,6 +66,15 @@ where
     read(from, |map: &mut OrdMap<K, V>, key, value| {
         map.insert(key, value);
     })
+}
+
+/// Reads a set.
+pub(crate) fn set<'de, D, T>(from: D) -> Result<OrdSet<T>, D::Error>
+where
+    D: Deserializer<'de>,
+    T: Deserialize<'de> + Ord + Clone,
+{
+    Ok(Vec::<T>::deserialize(from)?.into_iter().collect())
 }
 
 /// Reads a small map, in the same format.

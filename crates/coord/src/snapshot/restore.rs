@@ -70,7 +70,7 @@ impl State {
             self.operations
                 .restored(&self.text(Message::ClusterRestored)),
         );
-        self.shards = Arc::new(self.shards.restored(self.cluster_time));
+        self.shards = Arc::new(self.shards.restored(self.cluster_time, self.has_planners()));
 
         self.rebuild();
         self.write_all_group_keys();

@@ -1,5 +1,7 @@
 //! Operations: limits, failures, agents that go away, and undoing.
 
+mod plans;
+
 use std::collections::BTreeSet;
 
 use quorate_types::{
@@ -7,7 +9,6 @@ use quorate_types::{
     OperationStep, Phase, SessionKey, StepCondition, StepOrder, StepPlace, StepResult,
 };
 
-use super::access::LEVEL;
 use super::random::Lcg;
 use super::world::*;
 use crate::{Command, Outcome, Rejection, Reply, StepPhase};
@@ -52,10 +53,12 @@ struct Store {
 
 impl Store {
     fn new() -> Self {
+        Self::at_level(3)
+    }
+
+    fn at_level(level: u32) -> Self {
         let mut world = World::new();
-        world
-            .apply(Command::RaiseFeatureLevel { level: LEVEL })
-            .unwrap();
+        world.raise(level);
         for name in ["a", "b", "c"] {
             world.create(name, plain());
         }
@@ -424,7 +427,7 @@ fn a_step_on_a_groups_leader_moves_with_the_leadership() {
 fn whatever_happens_an_operation_ends_and_respects_its_limits() {
     for seed in 0..60 {
         let mut random = Lcg(seed);
-        let mut store = Store::new();
+        let mut store = Store::at_level(2);
         store.world.checked = seed < 5;
         let mut rolling = plan(vec![
             NODES.map(restart).to_vec(),
@@ -434,6 +437,9 @@ fn whatever_happens_an_operation_ends_and_respects_its_limits() {
         let at_once = rolling.limits.at_once as usize;
         let number = store.start(rolling);
         for turn in 0..2_000 {
+            if turn == seed {
+                store.world.raise(3);
+            }
             if store.is_over(number) {
                 break;
             }

@@ -1,5 +1,7 @@
 //! Shards: placing, moving, splitting and merging, while nodes come and go.
 
+mod plans;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{
@@ -8,7 +10,6 @@ use quorate_types::{
     ShardSpec, Slots, StepCondition, StepPlace, TransferMode,
 };
 
-use super::access::LEVEL;
 use super::random::Lcg;
 use super::world::*;
 use crate::{Command, Outcome, Rejection, Restore, ShardAssignments, State};
@@ -33,10 +34,12 @@ struct Fleet {
 
 impl Fleet {
     fn new(nodes: &[&str], count: u32) -> Self {
+        Self::at_level(3, nodes, count)
+    }
+
+    fn at_level(level: u32, nodes: &[&str], count: u32) -> Self {
         let mut world = World::new();
-        world
-            .apply(Command::RaiseFeatureLevel { level: LEVEL })
-            .unwrap();
+        world.raise(level);
         let mut fleet = Self {
             world,
             sessions: BTreeMap::new(),
@@ -537,8 +540,12 @@ fn whatever_happens_shards_settle_in_the_end() {
     for seed in 0..30 {
         let mut random = Lcg(seed);
         let names = ["a1", "a2", "b1", "b2", "c1"];
-        let mut fleet = Fleet::new(&names[..3], 6);
-        for _ in 0..60 {
+        let mut fleet = Fleet::at_level(2, &names[..3], 6);
+        for turn in 0..60 {
+            // A third of the worlds stays at level 2.
+            if turn == seed * 3 {
+                fleet.world.raise(3);
+            }
             let name = names[random.below(5) as usize];
             let shards: Vec<_> = fleet
                 .world

@@ -50,6 +50,8 @@ pub(super) struct World {
     pub(super) events: Vec<Event>,
     /// Whether to run the full check after every apply.
     pub(super) checked: bool,
+    /// Whether the planners' commands are applied after every command, until none is left.
+    pub(super) plans: bool,
     phases: BTreeMap<GroupKey, Phase>,
     tokens: BTreeMap<GroupName, FencingToken>,
     directives: BTreeMap<SessionId, u64>,
@@ -68,6 +70,7 @@ impl World {
             now: ClusterTime(1_000),
             events: Vec::new(),
             checked: true,
+            plans: true,
             phases: BTreeMap::new(),
             tokens: BTreeMap::new(),
             directives: BTreeMap::new(),
@@ -105,6 +108,32 @@ impl World {
     }
 
     pub(super) fn request(&mut self, request: RequestKey, command: Command) -> Outcome {
+        let outcome = self.apply_one(request, command);
+        if self.plans {
+            self.follow_plans();
+        }
+        outcome
+    }
+
+    pub(super) fn follow_plans(&mut self) {
+        for _ in 0..1_000 {
+            let plan = self.state.plan();
+            if plan.commands.is_empty() {
+                return assert!(plan.wake_at.is_none_or(|at| at > self.now));
+            }
+            for command in plan.commands {
+                self.apply_one(RequestKey::Internal, command).unwrap();
+            }
+        }
+        panic!("the planners never rest: {:?}", self.state.plan());
+    }
+
+    pub(super) fn raise(&mut self, level: u32) {
+        let level = quorate_types::FeatureLevel(level);
+        done(&self.apply(Command::RaiseFeatureLevel { level }));
+    }
+
+    fn apply_one(&mut self, request: RequestKey, command: Command) -> Outcome {
         self.index = self.index.next();
         let envelope = self.envelope(request, command);
         let before = self.state.revision();

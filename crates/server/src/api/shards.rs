@@ -1,16 +1,20 @@
 //! Shards: creating and moving them, and what their hosts ask for.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_coord::{Command, Shard, State};
-use quorate_types::{Action, GroupName, NodeName, ReplicaStatus, Revision};
+use quorate_types::{Action, GroupName, LogIndex, NodeName, ReplicaStatus, Revision};
 use quorate_wire::api::{
-    ApiError, Caller, CreateShards, Done, FinishMerge, Freshness, HostShards, ListShards,
+    ApiError, Caller, CreateShards, Done, FinishMerge, Freshness, HostShards, ListShards, Mutation,
     ReplicaView, ShardHostView, ShardList, ShardNews, ShardSetView, ShardView, SteerShards,
     TakeShards,
 };
 
 use super::{ApiState, refusal};
+
+/// How long the answer to an order waits for its placement.
+const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn view(state: &State, name: &GroupName, shard: &Shard) -> ShardView {
     let replica = |replica| ReplicaView {
@@ -56,7 +60,7 @@ fn overview(state: &State) -> (Vec<ShardSetView>, Vec<ShardHostView>) {
     for (name, shard) in state.shards() {
         let set = sets.get_mut(&shard.set).expect("a shard's set exists");
         set.shards += 1;
-        set.moving += u32::from(shard.is_moving());
+        set.moving += u32::from(shard.is_moving() || state.awaits_placement(&shard.set));
         let mut is_led = false;
         for replica in &shard.replicas {
             let status = state.replica_status(name, replica);
@@ -77,6 +81,34 @@ fn overview(state: &State) -> (Vec<ShardSetView>, Vec<ShardHostView>) {
 }
 
 impl ApiState {
+    /// Commits an order and waits briefly for the planner, so that the caller's next read shows the
+    /// moves. If that takes longer, reads show the whole set as moving meanwhile.
+    async fn order_shards(
+        &self,
+        caller: &Caller,
+        mutation: Mutation,
+        command: Command,
+    ) -> Result<Done, ApiError> {
+        let done = self.done(caller, mutation, command).await?;
+        let placed = async {
+            let mut revision = done.revision;
+            loop {
+                let version = self.publisher.reached(LogIndex::ZERO, revision).await;
+                let state = &version.state;
+                if state.revision() < revision
+                    || !state
+                        .shard_sets()
+                        .any(|(set, _)| state.awaits_placement(set))
+                {
+                    return;
+                }
+                revision = state.revision().next();
+            }
+        };
+        let _ = tokio::time::timeout(PLACEMENT_TIMEOUT, placed).await;
+        Ok(done)
+    }
+
     pub(super) async fn create_shards(
         &self,
         caller: &Caller,
@@ -87,7 +119,7 @@ impl ApiState {
             count: request.count,
             spec: request.spec,
         };
-        self.done(caller, request.mutation, command).await
+        self.order_shards(caller, request.mutation, command).await
     }
 
     pub(super) async fn list_shards(
@@ -138,7 +170,7 @@ impl ApiState {
         let command = Command::SteerShards {
             order: request.order,
         };
-        self.done(caller, request.mutation, command).await
+        self.order_shards(caller, request.mutation, command).await
     }
 
     pub(super) async fn host_shards(

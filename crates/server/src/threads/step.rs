@@ -30,6 +30,7 @@ use crate::publish::Publisher;
 use crate::stop::{Stop, StopReason};
 use crate::threads::apply::{Work, WorkSender};
 use crate::threads::inbox::{Call, Inbox, Responder, Round, Waiting, size_bytes};
+use crate::threads::planner::PlanSender;
 use crate::threads::record;
 use crate::threads::snapshot::{Job, JobSender};
 use crate::threads::watchdog::Watched;
@@ -289,6 +290,7 @@ pub(crate) struct Reach {
     pub(crate) writer: WriteSender,
     pub(crate) snapshots: JobSender,
     pub(crate) apply: WorkSender,
+    pub(crate) planner: PlanSender,
     pub(crate) record: record::Feed,
     pub(crate) peers: Arc<Peers>,
     pub(crate) publisher: Arc<Publisher>,
@@ -338,6 +340,7 @@ impl Hands {
             }
             Output::Answer { call, response } => self.answer(call, response),
             Output::Apply(entry) => return go_on(&self.reach.apply.send(Work::Apply(entry))),
+            Output::Plan(request) => return go_on(&self.reach.planner.send(request)),
             Output::Publish(published) => return self.publish(published),
             Output::SaveSnapshot { meta, state } => {
                 return self.snapshot_job(Job::Save { meta, state });

@@ -1,19 +1,35 @@
-//! Moves replicas of shards to where they belong, one step after another: first the new replica
-//! catches up, then the old one hands over and goes. So a shard never has fewer than it should.
+//! Frozen: how feature level 2 places and moves replicas inside apply. Its logs must replay to the
+//! same state, so change nothing here, and call nothing here from a later level.
+
+mod placement;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_types::{ClusterTime, GroupName, NodeAdmission, NodeName, Phase, TransferMode};
 
+use self::placement::{Place, Placed, place};
 use crate::context::Context;
 use crate::groups::GroupId;
-use crate::shards::placement::{Place, Placed, place};
-use crate::shards::{Replica, ReplicaPhase, Shard};
+use crate::shards::requests::Trigger;
+use crate::shards::{Replica, ReplicaPhase, Shard, ShardSet};
 use crate::state::State;
 
 /// A replica that loads for longer is stuck: its node may load others meanwhile.
-pub(crate) const STUCK_MS: u64 = 60_000;
+const STUCK_MS: u64 = 60_000;
+
+/// How long the servers wait for more nodes to join before they give the first one something.
+const JOINING_MS: u64 = 1_000;
+
+/// How often nodes' loads are looked at.
+const LOADS_EVERY_MS: u64 = 60_000;
+
+impl ShardSet {
+    /// Has the placement looked at by then.
+    pub(crate) fn plan_by(&mut self, at: ClusterTime) {
+        self.plan_at = Some(self.plan_at.map_or(at, |planned| planned.min(at)));
+    }
+}
 
 /// What becomes of a replica.
 enum Next {
@@ -24,6 +40,44 @@ enum Next {
 }
 
 impl State {
+    /// Places a set at once, or schedules that.
+    pub(super) fn place_at_level2(
+        &mut self,
+        cx: &mut Context<'_>,
+        set: &GroupName,
+        trigger: Trigger,
+    ) {
+        let delay_ms = match trigger {
+            Trigger::Order | Trigger::Rebalance => {
+                self.plan_shards(cx, set, trigger == Trigger::Rebalance);
+                return;
+            }
+            Trigger::Created => 0,
+            Trigger::Hosts => JOINING_MS,
+            Trigger::Loads => LOADS_EVERY_MS,
+        };
+        self.plan_in(set, delay_ms);
+    }
+
+    fn plan_in(&mut self, set: &GroupName, delay_ms: u64) {
+        let at = self.cluster_time.plus_ms(delay_ms);
+        let set = Arc::make_mut(&mut self.shards).sets.get_mut(set);
+        set.expect("the caller knows the set").plan_by(at);
+    }
+
+    /// Hands scheduled placements to the planner when the level rises.
+    pub(crate) fn retire_level2_timers(&mut self, cx: &mut Context<'_>) {
+        let store = Arc::make_mut(&mut self.shards);
+        store.stuck_at = None;
+        let sets = store.sets.iter_mut();
+        let scheduled: Vec<_> = sets
+            .filter_map(|(name, set)| set.plan_at.take().map(|_| name.clone()))
+            .collect();
+        for set in scheduled {
+            self.request_placement(cx, &set, Trigger::Hosts);
+        }
+    }
+
     /// When the leader should look at shards again.
     pub(crate) fn shards_deadline(&self) -> Option<ClusterTime> {
         let plans = self.shards.sets.values().filter_map(|set| set.plan_at);
@@ -102,7 +156,7 @@ impl State {
             }
             Next::Keep => self.keep_contender(cx, id, node),
             // Its node can get the shard again.
-            Next::Gone => self.plan_soon(&shard.set),
+            Next::Gone => self.plan_in(&shard.set, JOINING_MS),
             Next::Phase(_) => {}
         }
         self.edit_shard(cx, id, |shard| match next {
@@ -112,7 +166,7 @@ impl State {
         });
         if shard.split_from.is_some() && !self.shards.shards[&id].is_moving() {
             self.edit_shard(cx, id, |shard| shard.split_from = None);
-            self.plan_soon(&shard.set);
+            self.plan_in(&shard.set, JOINING_MS);
         }
         if let Next::Phase(ReplicaPhase::Leaving) = next
             && let Some((session, _)) = self.standing_for(id, node)
@@ -282,7 +336,9 @@ impl State {
         let is_over = |node: &&NodeName| places[numbers[node]].is_gone && !used.contains(node);
         let over: Vec<NodeName> = nodes.iter().filter(is_over).cloned().collect();
         let store = Arc::make_mut(&mut self.shards);
-        store.hosts.retain(|node, _| !over.contains(node));
+        for node in &over {
+            store.hosts.remove(node);
+        }
         store
             .sets
             .get_mut(name)

@@ -1,0 +1,388 @@
+//! What the planner may propose about shards, and the safety rules by which apply accepts it.
+//!
+//! Any action may be stale or wrong. Whatever is proposed, a replica with data goes only while
+//! enough others can lead. Pacing and balance are not checked here.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_types::{
+    ClusterTime, GroupName, NodeAdmission, NodeName, Phase, Revision, TransferMode,
+};
+use serde::{Deserialize, Serialize};
+
+use super::requests::Trigger;
+use super::{REPLICAS_MAX, Replica, ReplicaPhase, Shard};
+use crate::context::Context;
+use crate::groups::GroupId;
+use crate::state::State;
+
+/// One step of a plan for shards. Positions are encoded: add variants at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShardAction {
+    /// Chooses the nodes that are to host a shard. Replicas on other nodes become surplus.
+    Assign {
+        /// The shard.
+        shard: GroupName,
+        /// The nodes that were chosen when the plan was made.
+        from: Vec<NodeName>,
+        /// The nodes from here on.
+        to: Vec<NodeName>,
+    },
+    /// Moves a replica to its next phase.
+    Replica {
+        /// The shard.
+        shard: GroupName,
+        /// The replica's node.
+        node: NodeName,
+        /// What becomes of the replica.
+        step: ReplicaStep,
+    },
+    /// Hands a merging shard to the leader of the shard that it merges into.
+    Unite {
+        /// The shard that is to end.
+        shard: GroupName,
+    },
+    /// Calls off a merge because one of its nodes is lost.
+    CancelMerge {
+        /// The shard that was to end.
+        shard: GroupName,
+    },
+    /// Forgets a host that is away and has no replicas.
+    ForgetHost {
+        /// The host.
+        node: NodeName,
+    },
+    /// Ends the placement of a set, and closes the requests that it answers.
+    Placed {
+        /// The set.
+        set: GroupName,
+        /// The revision of the state that the planner saw.
+        seen: Revision,
+        /// That state's time.
+        at: ClusterTime,
+    },
+}
+
+/// A change of a replica's [phase](ReplicaPhase).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReplicaStep {
+    /// A planned replica begins to load.
+    Load,
+    /// A surplus replica goes; if its node leads, it hands over first.
+    Retire,
+    /// A leaving replica stays after all, because too few others can lead.
+    Keep,
+    /// A leaving replica has handed over, and goes.
+    Remove,
+}
+
+impl ShardAction {
+    pub(super) fn size_bytes(&self) -> usize {
+        let bytes = |node: &NodeName| node.as_str().len() + 2;
+        24 + match self {
+            Self::Assign { shard, from, to } => {
+                shard.as_str().len() + from.iter().chain(to).map(bytes).sum::<usize>()
+            }
+            Self::Replica { shard, node, .. } => shard.as_str().len() + bytes(node),
+            Self::Unite { shard: name }
+            | Self::CancelMerge { shard: name }
+            | Self::Placed { set: name, .. } => name.as_str().len(),
+            Self::ForgetHost { node } => bytes(node),
+        }
+    }
+}
+
+impl State {
+    /// Takes an action if its preconditions hold, and says whether they did.
+    pub(super) fn apply_shard_action(
+        &mut self,
+        cx: &mut Context<'_>,
+        action: &ShardAction,
+    ) -> bool {
+        let is_taken = match action {
+            ShardAction::Assign { shard, from, to } => self.assign(cx, shard, from, to),
+            ShardAction::Replica { shard, node, step } => self.step_replica(cx, shard, node, *step),
+            ShardAction::Unite { shard } => self.merge_leader(shard).is_some_and(|to| {
+                self.transfer(cx, shard, Some(&to), TransferMode::Handover)
+                    .is_ok()
+            }),
+            ShardAction::CancelMerge { shard } => self.cancel_merge(cx, shard),
+            ShardAction::ForgetHost { node } => {
+                let is_away = self
+                    .shards
+                    .hosts
+                    .get(node)
+                    .is_some_and(|it| it.away_since.is_some());
+                is_away
+                    && !self.shards.index.has_replicas(node)
+                    && Arc::make_mut(&mut self.shards).hosts.remove(node).is_some()
+            }
+            ShardAction::Placed { set, seen, at } => {
+                let fits = self.shards.sets.contains_key(set)
+                    && *seen <= self.revision
+                    && *at <= self.cluster_time;
+                if fits {
+                    self.close_requests(set, *seen, *at);
+                }
+                fits
+            }
+        };
+        cx.changed |= is_taken;
+        is_taken
+    }
+
+    fn assign(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: &GroupName,
+        from: &[NodeName],
+        to: &[NodeName],
+    ) -> bool {
+        let Ok((id, shard)) = self.find_shard(name) else {
+            return false;
+        };
+        if !shard.wanted().eq(from) || !self.may_assign(id, shard, to) {
+            // The rest of the plan counted on this move.
+            self.request_placement(cx, &shard.set.clone(), Trigger::Order);
+            return false;
+        }
+        let now = self.cluster_time;
+        self.edit_shard(cx, id, |shard| reassign(shard, to, now));
+        self.finish_split(cx, id);
+        true
+    }
+
+    fn may_assign(&self, id: GroupId, shard: &Shard, to: &[NodeName]) -> bool {
+        let spec = &self.shards.sets[&shard.set].spec;
+        let host = |node: &NodeName| self.shards.hosts.get(node);
+        // Fewer would lower the number of replicas that must remain when one is retired.
+        let least = shard.wanted().count().min(spec.replicas as usize);
+        let is_enough = (least..=REPLICAS_MAX as usize).contains(&to.len())
+            && BTreeSet::from_iter(to).len() == to.len();
+        let is_spread = |node: &NodeName| {
+            spec.spread.as_ref().is_none_or(|label| {
+                let value = |node: &NodeName| host(node)?.labels.get(label);
+                to.iter()
+                    .all(|other| other == node || value(other) != value(node))
+            })
+        };
+        let may_get = |node: &NodeName| {
+            host(node).is_some_and(|it| it.sets.contains(&shard.set) && it.is_open(spec))
+                && is_spread(node)
+                && !shard
+                    .replicas
+                    .iter()
+                    .any(|it| it.node == *node && self.is_handing_over(id, it))
+        };
+        // During a split, only the shard's first nodes have its data.
+        let may_lose = |node: &NodeName| {
+            shard.split_from.is_none()
+                || host(node).is_none_or(|it| it.is_gone(spec, self.cluster_time))
+        };
+        is_enough
+            && !self.is_merging(id, shard)
+            && to
+                .iter()
+                .all(|node| shard.wanted().any(|it| it == node) || may_get(node))
+            && shard
+                .wanted()
+                .all(|node| to.contains(node) || may_lose(node))
+    }
+
+    /// Whether a shard is either side of a merge.
+    pub(super) fn is_merging(&self, id: GroupId, shard: &Shard) -> bool {
+        let mut linked = self.shards.index.linked_to(&self.by_id(id).key.name);
+        shard.merges_into.is_some() || linked.any(|other| self.merges(other))
+    }
+
+    pub(super) fn is_handing_over(&self, id: GroupId, replica: &Replica) -> bool {
+        replica.phase == ReplicaPhase::Leaving && self.standing_for(id, &replica.node).is_some()
+    }
+
+    /// The one step that is safe for a replica, if any.
+    pub(super) fn safe_step(
+        &self,
+        id: GroupId,
+        shard: &Shard,
+        replica: &Replica,
+    ) -> Option<ReplicaStep> {
+        let may_go =
+            || self.has_enough_replicas(id, shard) && !self.is_splitting_on(id, &replica.node);
+        match replica.phase {
+            ReplicaPhase::Planned => self.node(&replica.node)?.session.map(|_| ReplicaStep::Load),
+            ReplicaPhase::Surplus => may_go().then_some(ReplicaStep::Retire),
+            ReplicaPhase::Leaving if self.is_handing_over(id, replica) => {
+                (!may_go()).then_some(ReplicaStep::Keep)
+            }
+            ReplicaPhase::Leaving => may_go().then_some(ReplicaStep::Remove),
+            ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => None,
+        }
+    }
+
+    /// Whether the replicas that are to stay have caught up and can lead.
+    fn has_enough_replicas(&self, id: GroupId, shard: &Shard) -> bool {
+        let can_lead = |replica: &&Replica| {
+            let is_open = self
+                .node(&replica.node)
+                .is_some_and(|it| it.admission == NodeAdmission::Open);
+            let standing = self.standing_for(id, &replica.node);
+            is_open
+                && standing.is_some_and(|(session, withdraws)| {
+                    !withdraws && self.unrevoked(session).is_ok()
+                })
+        };
+        let hosted = shard
+            .replicas
+            .iter()
+            .filter(|it| it.phase == ReplicaPhase::Hosted);
+        let needed = self.replicas_needed(shard);
+        // The first count spares most moving shards the look-ups of the second.
+        hosted.clone().count() >= needed && hosted.filter(can_lead).count() >= needed
+    }
+
+    /// Whether a node still needs its copy of a shard to split the upper half off.
+    fn is_splitting_on(&self, id: GroupId, node: &NodeName) -> bool {
+        let linked = self.shards.index.linked_to(&self.by_id(id).key.name);
+        let mut halves = linked.map(|other| &self.shards.shards[&other]);
+        halves.any(|half| half.split_from.is_some() && half.loading_on(node).is_some())
+    }
+
+    fn step_replica(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: &GroupName,
+        node: &NodeName,
+        step: ReplicaStep,
+    ) -> bool {
+        let Ok((id, shard)) = self.find_shard(name) else {
+            return false;
+        };
+        let is_meant =
+            |it: &Replica| it.node == *node && self.safe_step(id, shard, it) == Some(step);
+        let Some(at) = shard.replicas.iter().position(is_meant) else {
+            return false;
+        };
+        let set = shard.set.clone();
+        let phase = match step {
+            ReplicaStep::Load => Some(ReplicaPhase::Loading {
+                since: self.cluster_time,
+            }),
+            ReplicaStep::Retire => {
+                if let Some((session, _)) = self.standing_for(id, node) {
+                    self.withdraw_one(cx, session, id);
+                }
+                self.standing_for(id, node).map(|_| ReplicaPhase::Leaving)
+            }
+            ReplicaStep::Keep => {
+                self.keep_contender(cx, id, node);
+                Some(ReplicaPhase::Surplus)
+            }
+            ReplicaStep::Remove => None,
+        };
+        self.edit_shard(cx, id, |shard| match phase {
+            Some(phase) => shard.replicas[at].phase = phase,
+            None => drop(shard.replicas.remove(at)),
+        });
+        if phase.is_none() {
+            // The node can get the shard again.
+            self.request_placement(cx, &set, Trigger::Hosts);
+            self.finish_split(cx, id);
+        }
+        true
+    }
+
+    /// A node contends for a group. If that is a shard which it was loading, it has caught up.
+    ///
+    /// This cannot wait for the planner: the node may be elected at once and take writes, and a
+    /// replica that counts as loading may be dropped.
+    pub(crate) fn on_contending(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
+        let shard = self.shards.shards.get(&id).filter(|_| self.has_planners());
+        if let Some(at) = shard.and_then(|shard| shard.loading_on(node)) {
+            self.edit_shard(cx, id, |shard| {
+                shard.replicas[at].phase = ReplicaPhase::Hosted
+            });
+            self.finish_split(cx, id);
+        }
+    }
+
+    fn finish_split(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let shard = &self.shards.shards[&id];
+        if shard.split_from.is_some() && !shard.is_moving() {
+            self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);
+            self.edit_shard(cx, id, |shard| shard.split_from = None);
+        }
+    }
+
+    /// The node that is to take over a merging shard, once both are on the same nodes.
+    fn merge_leader(&self, name: &GroupName) -> Option<NodeName> {
+        let leader = |name: &GroupName| {
+            let group = self.group(name).filter(|it| it.phase == Phase::Active)?;
+            group.tenure.as_ref()?.node.clone()
+        };
+        let shard = self.shard(name)?;
+        let to = leader(shard.merges_into.as_ref()?)?;
+        let is_hosted = shard
+            .replicas
+            .iter()
+            .all(|it| it.phase == ReplicaPhase::Hosted);
+        (is_hosted && self.group(name)?.pending.is_none() && leader(name)? != to).then_some(to)
+    }
+
+    fn cancel_merge(&mut self, cx: &mut Context<'_>, name: &GroupName) -> bool {
+        let Ok((id, shard)) = self.find_shard(name) else {
+            return false;
+        };
+        let spec = &self.shards.sets[&shard.set].spec;
+        let mut hosts = shard
+            .wanted()
+            .filter_map(|node| self.shards.hosts.get(node));
+        let is_due =
+            shard.merges_into.is_some() && hosts.any(|it| it.is_lost(spec, self.cluster_time));
+        drop(hosts);
+        if is_due {
+            self.edit_shard(cx, id, |shard| shard.merges_into = None);
+        }
+        is_due
+    }
+}
+
+impl Shard {
+    fn loading_on(&self, node: &NodeName) -> Option<usize> {
+        self.replicas
+            .iter()
+            .position(|it| it.node == *node && matches!(it.phase, ReplicaPhase::Loading { .. }))
+    }
+}
+
+/// Gives a shard's replicas the phases that lead to `wanted`.
+fn reassign(shard: &mut Shard, wanted: &[NodeName], now: ClusterTime) {
+    use ReplicaPhase::{Hosted, Leaving, Loading, Planned, Surplus};
+    let has_data = |replica: &Replica| matches!(replica.phase, Hosted | Surplus | Leaving);
+    // An empty shard has nothing to copy, so its replicas need not queue.
+    let phase = if shard.replicas.iter().any(has_data) {
+        Planned
+    } else {
+        Loading { since: now }
+    };
+    shard
+        .replicas
+        .retain(|it| has_data(it) || wanted.contains(&it.node));
+    for replica in &mut shard.replicas {
+        replica.phase = match (replica.phase, wanted.contains(&replica.node)) {
+            (Hosted, false) => Surplus,
+            (Surplus, true) => Hosted,
+            // Its node has withdrawn, so it must catch up and contend again.
+            (Leaving, true) => Loading { since: now },
+            (phase, _) => phase,
+        };
+    }
+    for node in wanted {
+        if !shard.replicas.iter().any(|it| it.node == *node) {
+            shard.replicas.push(Replica {
+                node: node.clone(),
+                phase,
+            });
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Nodes as hosts of shards: their offers, their loads, and their absence.
+
+use std::sync::Arc;
+
+use quorate_text::Quantity;
+use quorate_types::{ClusterTime, GroupName, NodeName, SessionKey, ShardSpec};
+
+use super::requests::Trigger;
+use super::{HOSTS_MAX, ShardHost};
+use crate::command::validate::within;
+use crate::context::Context;
+use crate::reply::{Outcome, Rejection};
+use crate::state::State;
+
+impl ShardHost {
+    /// When a set stops waiting for this host, if it is away.
+    pub(super) fn gone_at(&self, spec: &ShardSpec) -> Option<ClusterTime> {
+        self.away_since.map(|since| since.plus_ms(spec.away_max_ms))
+    }
+
+    pub(super) fn is_gone(&self, spec: &ShardSpec, now: ClusterTime) -> bool {
+        self.gone_at(spec).is_some_and(|at| at <= now)
+    }
+
+    /// Whether it is to give up its replicas of a set.
+    pub(super) fn is_lost(&self, spec: &ShardSpec, now: ClusterTime) -> bool {
+        self.is_gone(spec, now) || !self.is_eligible(spec)
+    }
+
+    /// Whether it may get new replicas of a set.
+    pub(super) fn is_open(&self, spec: &ShardSpec) -> bool {
+        self.away_since.is_none() && self.is_eligible(spec)
+    }
+
+    fn is_eligible(&self, spec: &ShardSpec) -> bool {
+        let mut required = spec.group.require.iter();
+        !self.is_drained && required.all(|(name, value)| self.labels.get(name) == Some(value))
+    }
+}
+
+impl State {
+    pub(crate) fn host_shards(
+        &mut self,
+        cx: &mut Context<'_>,
+        key: SessionKey,
+        set: &GroupName,
+        loads: &[(GroupName, u32)],
+    ) -> Outcome {
+        let node = self.unrevoked(key)?.node.clone();
+        let node = node.ok_or(Rejection::NotANode { session: key.id })?;
+        if !self.shards.sets.contains_key(set) {
+            return Err(Rejection::UnknownShards { set: set.clone() });
+        }
+        let spec = &self
+            .node(&node)
+            .expect("a live session's node is filed")
+            .spec;
+        let known = self
+            .shards
+            .hosts
+            .get(&node)
+            .map(|host| host.as_ref().clone());
+        within(
+            Quantity::ShardHosts,
+            self.shards.hosts.len(),
+            0,
+            HOSTS_MAX - 1,
+        )
+        .or_else(|full| known.as_ref().map(|_| ()).ok_or(full))?;
+        let mut host = ShardHost {
+            sets: known
+                .as_ref()
+                .map(|host| host.sets.clone())
+                .unwrap_or_default(),
+            labels: spec.labels.clone(),
+            weight: spec.weight,
+            away_since: None,
+            is_drained: known.as_ref().is_some_and(|host| host.is_drained),
+        };
+        if known.as_ref().is_some_and(|host| host.away_since.is_some()) {
+            host.sets.retain(|set| self.shards.sets.contains_key(set));
+        }
+        host.sets.insert(set.clone());
+
+        let store = Arc::make_mut(&mut self.shards);
+        if known.as_ref() != Some(&host) {
+            store.hosts.insert(node, Arc::new(host));
+            self.request_placement(cx, set, Trigger::Hosts);
+            cx.changed = true;
+        }
+        for (name, load) in loads {
+            // It may have been merged or deleted meanwhile.
+            let Ok((id, shard)) = self.find_shard(name) else {
+                continue;
+            };
+            if shard.load == *load || self.by_id(id).holder() != Some(key.id) {
+                continue;
+            }
+            let store = Arc::make_mut(&mut self.shards);
+            let shard = store.shards.get_mut(&id).expect("it was found above");
+            Arc::make_mut(shard).load = (*load).max(1);
+            self.request_placement(cx, set, Trigger::Loads);
+            cx.changed = true;
+        }
+        Self::done()
+    }
+
+    /// Notes that a node's session ended. Others get its shards if it stays away.
+    pub(crate) fn miss_host(&mut self, node: &NodeName) {
+        if !self.shards.hosts.contains_key(node) {
+            return;
+        }
+        let (now, has_planners) = (self.cluster_time, self.has_planners());
+        let store = Arc::make_mut(&mut self.shards);
+        let host = store.hosts.get_mut(node).expect("it was found above");
+        Arc::make_mut(host).away_since = Some(now);
+        for name in &host.sets {
+            if let Some(set) = store.sets.get_mut(name)
+                && !has_planners
+            {
+                set.plan_by(now.plus_ms(set.spec.away_max_ms));
+            }
+        }
+        store.forget_hosts();
+    }
+}

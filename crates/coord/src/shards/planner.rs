@@ -1,0 +1,214 @@
+//! Plans where replicas go and when they move. It runs on the leader, outside apply, so it can
+//! change without a feature level.
+
+use std::collections::BTreeMap;
+
+use quorate_types::{ClusterTime, GroupName, NodeName};
+
+use super::actions::{ReplicaStep, ShardAction};
+use super::placement::{Place, Placed, place};
+use super::requests::Trigger;
+use super::{Replica, ReplicaPhase, SHARDS_MAX};
+use crate::plan::Draft;
+use crate::state::State;
+
+/// How long to wait for more nodes to join before the first one gets replicas.
+const JOINING_MS: u64 = 1_000;
+/// How long reported loads are collected before they cause a placement.
+const LOADS_EVERY_MS: u64 = 60_000;
+/// A replica that loads for longer is stuck: its node may load others meanwhile.
+const STUCK_MS: u64 = 60_000;
+/// A plan with this many actions places no further set. A set's placement is never cut short,
+/// because the rest might look too small to be worth moving.
+const PLACEMENTS_MAX: usize = SHARDS_MAX as usize;
+/// About the most steps of replicas in one plan.
+const STEPS_MAX: usize = 1_024;
+
+impl State {
+    pub(crate) fn plan_shard_actions(&self) -> Draft<ShardAction> {
+        let mut draft = Draft::new(self, Self::apply_shard_action);
+        for set in self.shards.sets.keys() {
+            match placement_due(self, set) {
+                Some(at) if at <= self.cluster_time && draft.actions.len() < PLACEMENTS_MAX => {
+                    place_set(&mut draft, set)
+                }
+                Some(at) => draft.wake_by(at),
+                None => {}
+            }
+        }
+        advance_moves(&mut draft);
+        draft
+    }
+
+    /// For a dry run: makes the placements that the planner would propose for operators' orders.
+    pub(super) fn place_ordered_sets(&mut self) {
+        let mut draft = Draft::new(self, Self::apply_shard_action);
+        for set in self
+            .shards
+            .sets
+            .keys()
+            .filter(|it| self.awaits_placement(it))
+        {
+            place_set(&mut draft, set);
+        }
+        *self = draft.state;
+    }
+}
+
+fn placement_due(state: &State, set: &GroupName) -> Option<ClusterTime> {
+    let requests = state.shards.requests.of(set);
+    let open = requests.into_iter().flat_map(|it| &it.open);
+    let requested = open.map(|(trigger, request)| {
+        request.since.plus_ms(match trigger {
+            Trigger::Created | Trigger::Order | Trigger::Rebalance => 0,
+            Trigger::Hosts => JOINING_MS,
+            Trigger::Loads => LOADS_EVERY_MS,
+        })
+    });
+    let placed_at = requests.map_or(ClusterTime::ZERO, |it| it.placed_at);
+    let spec = &state.shards.sets[set].spec;
+    let hosts = state
+        .shards
+        .hosts
+        .values()
+        .filter(|it| it.sets.contains(set));
+    let gone = hosts.filter_map(|host| host.gone_at(spec));
+    requested.chain(gone.filter(|at| *at > placed_at)).min()
+}
+
+/// The hosts of a set in the order of their names, as placement sees them.
+fn places(state: &State, set: &GroupName) -> (Vec<NodeName>, Vec<Place>) {
+    let (spec, now) = (&state.shards.sets[set].spec, state.cluster_time);
+    let mut values = BTreeMap::new();
+    let hosts = state.shard_hosts().filter(|(_, it)| it.sets.contains(set));
+    let places = hosts.enumerate().map(|(at, (node, host))| {
+        let value = spec.spread.as_ref().map_or(at, |label| {
+            *values.entry(host.labels.get(label)).or_insert(at)
+        });
+        let place = Place {
+            weight: host.weight,
+            value,
+            is_open: host.is_open(spec),
+            is_lost: host.is_lost(spec, now),
+            is_gone: host.is_gone(spec, now),
+        };
+        (node.clone(), place)
+    });
+    places.unzip()
+}
+
+fn place_set(draft: &mut Draft<ShardAction>, set: &GroupName) {
+    // Merging shards stay where they are, so those on a lost node have to stop merging first.
+    let merging = draft
+        .state
+        .shards()
+        .filter(|(_, it)| it.set == *set && it.merges_into.is_some());
+    for shard in merging.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+        draft.propose(ShardAction::CancelMerge { shard });
+    }
+    let (nodes, places) = places(&draft.state, set);
+    for action in assignments(&draft.state, set, &nodes, &places) {
+        draft.propose(action);
+    }
+    for (node, _) in nodes.into_iter().zip(places).filter(|(_, it)| it.is_gone) {
+        draft.propose(ShardAction::ForgetHost { node });
+    }
+    draft.propose(ShardAction::Placed {
+        set: set.clone(),
+        seen: draft.state.revision,
+        at: draft.state.cluster_time,
+    });
+}
+
+fn assignments(
+    state: &State,
+    set: &GroupName,
+    nodes: &[NodeName],
+    places: &[Place],
+) -> Vec<ShardAction> {
+    let shards = state.shards.shards.iter();
+    let shards: Vec<_> = shards
+        .filter(|(id, it)| it.set == *set && !state.is_merging(**id, it))
+        .collect();
+    let placed = shards.iter().map(|(id, shard)| {
+        let on = |is: &dyn Fn(&Replica) -> bool| {
+            shard
+                .replicas
+                .iter()
+                .filter(|it| is(it))
+                .filter_map(|it| nodes.binary_search(&it.node).ok())
+                .collect()
+        };
+        Placed {
+            load: shard.load,
+            nodes: on(&Replica::is_wanted),
+            spare: on(&|it| !it.is_wanted()),
+            barred: on(&|it| state.is_handing_over(**id, it)),
+            stays: shard.split_from.is_some(),
+        }
+    });
+    let mut placed: Vec<_> = placed.collect();
+    let replicas = state.shards.sets[set].spec.replicas as usize;
+    place(
+        places,
+        &mut placed,
+        replicas,
+        state.shards.requests.has(set, Trigger::Rebalance),
+    );
+    let changed = shards
+        .into_iter()
+        .zip(placed)
+        .filter_map(|((id, shard), placed)| {
+            let to = placed.nodes.iter().map(|at| &nodes[*at]);
+            shard.wanted().ne(to.clone()).then(|| ShardAction::Assign {
+                shard: state.by_id(*id).key.name.clone(),
+                from: shard.wanted().cloned().collect(),
+                to: to.cloned().collect(),
+            })
+        });
+    changed.collect()
+}
+
+/// Proposes each safe step of a moving replica, but only `loads_max` loads at once on a node.
+fn advance_moves(draft: &mut Draft<ShardAction>) {
+    let state = draft.state.clone();
+    let moving: Vec<_> = state
+        .shards
+        .moving
+        .iter()
+        .map(|id| (*id, &state.shards.shards[id]))
+        .collect();
+    let mut loading: BTreeMap<&NodeName, u32> = BTreeMap::new();
+    for replica in moving.iter().flat_map(|(_, shard)| &shard.replicas) {
+        if let ReplicaPhase::Loading { since } = replica.phase
+            && since.plus_ms(STUCK_MS) > state.cluster_time
+        {
+            *loading.entry(&replica.node).or_default() += 1;
+            draft.wake_by(since.plus_ms(STUCK_MS));
+        }
+    }
+    let enough = draft.actions.len() + STEPS_MAX;
+    for (id, shard) in moving {
+        let name = || state.by_id(id).key.name.clone();
+        let loads_max = state.shards.sets[&shard.set].spec.loads_max;
+        for replica in &shard.replicas {
+            let node = &replica.node;
+            let is_queued = replica.phase == ReplicaPhase::Planned
+                && loading.get(node).is_some_and(|count| *count >= loads_max);
+            if !is_queued && let Some(step) = state.safe_step(id, shard, replica) {
+                *loading.entry(node).or_default() += u32::from(step == ReplicaStep::Load);
+                draft.propose(ShardAction::Replica {
+                    shard: name(),
+                    node: node.clone(),
+                    step,
+                });
+            }
+        }
+        if shard.merges_into.is_some() {
+            draft.propose(ShardAction::Unite { shard: name() });
+        }
+        if draft.actions.len() >= enough {
+            return;
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Plans that are late or wrong.
+
+use quorate_types::Report;
+
+use super::*;
+use crate::{OperationAction, OperationActionKind as Kind, OperationCommand};
+
+impl Store {
+    fn takes(&mut self, kind: Kind) -> bool {
+        let action = OperationAction {
+            operation: OperationNumber(1),
+            undoes: false,
+            kind,
+        };
+        let outcome = self
+            .world
+            .apply(Command::Operations(OperationCommand::Planned(vec![action])));
+        matches!(outcome.unwrap(), Reply::Moving { moves: 1, .. })
+    }
+}
+
+#[test]
+fn actions_that_break_the_order_or_the_budget_are_skipped() {
+    let mut store = Store::new();
+    store.world.plans = false;
+    let mut rolling = plan(vec![
+        vec![restart("n1"), restart("n2")],
+        vec![restart("n3")],
+    ]);
+    rolling.limits.tries = 1;
+    let number = store.start(rolling);
+    for kind in [
+        Kind::Begin(2),
+        Kind::Begin(3),
+        Kind::Order(0),
+        Kind::Finish(0),
+        Kind::HandOver(0),
+        Kind::Pause,
+        Kind::End,
+    ] {
+        assert!(!store.takes(kind), "{kind:?}");
+    }
+    assert!(store.takes(Kind::Begin(0)));
+    assert!(!store.takes(Kind::Begin(1)), "one node at a time");
+    assert!(!store.takes(Kind::Order(0)), "the node still leads");
+    store.hand_over();
+    assert!(store.takes(Kind::Order(0)));
+    store
+        .report(&store.order(), StepResult::Failed("no".into()))
+        .unwrap();
+    assert!(!store.takes(Kind::Begin(1)), "it is about to pause");
+    store.steer(number, OperationOrder::Abort).unwrap();
+    assert!(!store.takes(Kind::Begin(0)), "planned before the abort");
+}
+
+#[test]
+fn report_of_a_deposed_leader_is_refused_before_any_plan() {
+    let mut store = Store::new();
+    store.start(plan(vec![vec![step(
+        StepPlace::Leader(group("a")),
+        "expand",
+        StepCondition::Nothing,
+    )]]));
+    let order = store.order();
+    store.world.plans = false;
+    store.world.expire(&store.nodes[..1]);
+    let stale = store.report(&order, StepResult::Done);
+    assert!(matches!(stale, Err(Rejection::StaleStep { .. })));
+}
+
+#[test]
+fn declined_handover_for_a_step_is_asked_for_again_later() {
+    let mut store = Store::new();
+    store.start(plan(vec![vec![step(
+        StepPlace::Node(node("n1")),
+        "expand",
+        StepCondition::Follows(group("a")),
+    )]]));
+    store
+        .world
+        .report_done(store.nodes[0], "a", Report::Declined);
+    store.world.check("a", Phase::Active, Some(store.nodes[0]));
+    let due = store.world.state.plan().wake_at.unwrap();
+    store.world.advance(due.ms_since(store.world.now));
+    store.hand_over();
+    assert_eq!(store.order().0, store.agents[0]);
+}

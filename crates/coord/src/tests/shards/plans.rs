@@ -1,0 +1,127 @@
+//! Plans that are late, wrong or cut short.
+
+use quorate_types::NodeName;
+
+use super::*;
+use crate::{ReplicaStep, Reply, ShardAction, ShardCommand};
+
+impl Fleet {
+    fn takes(&mut self, action: ShardAction) -> bool {
+        let outcome = self
+            .world
+            .apply(Command::Shards(ShardCommand::Planned(vec![action])));
+        matches!(outcome.unwrap(), Reply::Moving { moves: 1, .. })
+    }
+
+    fn nodes_of(&self, shard: &str) -> Vec<&str> {
+        let replicas = &self.world.state.shard(&group(shard)).unwrap().replicas;
+        let mut nodes: Vec<_> = replicas.iter().map(|it| it.node.as_str()).collect();
+        nodes.sort_unstable();
+        nodes
+    }
+
+    fn assigns(&mut self, to: &[&str]) -> bool {
+        let shard = group("s/0000");
+        let from = self
+            .world
+            .state
+            .shard(&shard)
+            .unwrap()
+            .wanted()
+            .cloned()
+            .collect();
+        let to: Vec<NodeName> = to.iter().map(|it| node(it)).collect();
+        self.takes(ShardAction::Assign { shard, from, to })
+    }
+
+    fn steps(&mut self, name: &str, step: ReplicaStep) -> bool {
+        self.takes(ShardAction::Replica {
+            shard: group("s/0000"),
+            node: node(name),
+            step,
+        })
+    }
+}
+
+/// One shard on a1 and b1, an empty node a2, and no planner.
+fn unplanned() -> Fleet {
+    let mut fleet = Fleet::new(&["a1", "b1"], 1);
+    fleet.world.plans = false;
+    fleet.join("a2");
+    fleet
+}
+
+#[test]
+fn assignment_to_too_few_or_unfit_nodes_is_skipped() {
+    let mut fleet = unplanned();
+    for to in [
+        &[][..],
+        &["a1"],
+        &["a1", "a1"],
+        &["a1", "a2"],
+        &["a1", "x9"],
+    ] {
+        assert!(!fleet.assigns(to), "{to:?}");
+    }
+    done(&fleet.steer(ShardOrder::Drain { node: node("a2") }));
+    assert!(!fleet.assigns(&["a2", "b1"]));
+    assert_eq!(fleet.hosted(), counts([("a1", 1), ("b1", 1)]));
+}
+
+#[test]
+fn replica_is_not_retired_unless_the_others_can_lead_when_the_plan_is_applied() {
+    let mut fleet = unplanned();
+    assert!(!fleet.steps("a1", ReplicaStep::Retire));
+    assert!(fleet.assigns(&["a2", "b1"]) && fleet.steps("a2", ReplicaStep::Load));
+    assert!(!fleet.steps("a1", ReplicaStep::Retire) && !fleet.steps("a1", ReplicaStep::Remove));
+    fleet.react();
+    assert_eq!(fleet.world.state.plan().actions, 1, "it would retire a1");
+    fleet.lose("a2");
+    assert!(!fleet.steps("a1", ReplicaStep::Retire));
+    assert!(!fleet.takes(ShardAction::ForgetHost { node: node("a2") }));
+    assert_eq!(fleet.nodes_of("s/0000"), ["a1", "a2", "b1"]);
+}
+
+#[test]
+fn replica_that_has_handed_over_is_taken_back_if_its_replacement_is_lost() {
+    let mut fleet = unplanned();
+    assert!(fleet.assigns(&["a2", "b1"]) && fleet.steps("a2", ReplicaStep::Load));
+    fleet.react();
+    assert!(fleet.steps("a1", ReplicaStep::Retire));
+    fleet.react();
+    fleet.lose("a2");
+    assert_eq!(fleet.nodes_of("s/0000"), ["a1", "a2", "b1"]);
+    fleet.world.plans = true;
+    fleet.settle();
+    assert_eq!(fleet.hosted(), counts([("a1", 1), ("b1", 1)]));
+}
+
+#[test]
+fn node_keeps_a_shard_until_it_has_split_the_upper_half_off() {
+    let mut fleet = unplanned();
+    done(&fleet.steer(ShardOrder::Split {
+        shard: group("s/0000"),
+    }));
+    assert!(fleet.assigns(&["a2", "b1"]) && fleet.steps("a2", ReplicaStep::Load));
+    fleet.world.contend(fleet.sessions["a2"], "s/0000");
+    assert!(!fleet.steps("a1", ReplicaStep::Retire));
+    fleet.world.contend(fleet.sessions["a1"], "s/0001");
+    assert!(fleet.steps("a1", ReplicaStep::Retire));
+}
+
+#[test]
+fn order_survives_a_plan_that_did_not_see_it_and_a_restart() {
+    let mut fleet = Fleet::new(&["a1", "a2", "b1"], 4);
+    fleet.world.plans = false;
+    done(&fleet.steer(ShardOrder::Fill { node: node("a1") }));
+    let late = fleet.world.state.plan();
+    done(&fleet.steer(ShardOrder::Drain { node: node("a1") }));
+    for command in late.commands {
+        done(&fleet.world.apply(command));
+    }
+    fleet.world.state = fleet.world.stored();
+    assert!(fleet.world.state.awaits_placement(&group("s")));
+    fleet.world.plans = true;
+    fleet.settle();
+    assert_eq!(fleet.hosted(), counts([("a2", 4), ("b1", 4)]));
+}
