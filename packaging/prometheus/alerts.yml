@@ -70,3 +70,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of the {{ $labels.port }} port of {{ $labels.instance }} expires in {{ humanizeDuration $value }}."
+      - alert: QuoratePlannerFails
+        expr: increase(quorate_planner_failures_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The planner of {{ $labels.instance }} panics: shard moves and operations wait."
+      - alert: QuoratePlannerStuck
+        expr: quorate_planner_busy == 1 and increase(quorate_planner_seconds_count[2m]) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The planner of {{ $labels.instance }} hangs: shard moves and operations wait."

@@ -5,7 +5,7 @@ use quorate_types::FeatureLevel;
 use crate::support::*;
 
 const ONE: FeatureLevel = FeatureLevel(1);
-const TWO: FeatureLevel = FeatureLevel(2);
+const NEWEST: FeatureLevel = FeatureLevel(3);
 
 async fn reached(cluster: &Cluster, level: FeatureLevel) {
     eventually("the level everywhere", || {
@@ -19,7 +19,7 @@ async fn reached(cluster: &Cluster, level: FeatureLevel) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_cluster_uses_all_that_its_release_has() {
     let cluster = Cluster::start(3).await;
-    reached(&cluster, TWO).await;
+    reached(&cluster, NEWEST).await;
     cluster.converge().await;
 }
 
@@ -43,13 +43,13 @@ async fn one_server_that_is_told_to_holds_the_level_back_until_it_is_told_otherw
             status.feature_level_allowed,
             status.feature_level_known
         ),
-        (ONE, ONE, TWO)
+        (ONE, ONE, NEWEST)
     );
 
     cluster.kill(1);
-    cluster.configs[1].feature_level_max = TWO;
+    cluster.configs[1].feature_level_max = NEWEST;
     cluster.restart(1);
-    reached(&cluster, TWO).await;
+    reached(&cluster, NEWEST).await;
 
     // A level in force stays, even on a server that is configured for a lower one.
     cluster.kill(1);
@@ -58,5 +58,5 @@ async fn one_server_that_is_told_to_holds_the_level_back_until_it_is_told_otherw
     cluster.leader().await;
     create_names(&cluster.client(1).await, &names("raised", 3)).await;
     cluster.converge().await;
-    reached(&cluster, TWO).await;
+    reached(&cluster, NEWEST).await;
 }
