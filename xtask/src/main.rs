@@ -13,6 +13,7 @@ mod manifest;
 mod mutants;
 mod package;
 mod pages;
+mod semver;
 mod sources;
 mod workspace;
 
@@ -34,6 +35,7 @@ enum Task {
     Fix,
     Mutants(mutants::Options),
     Fuzz(fuzz::Options),
+    Semver(semver::Options),
     Crashtest(crashtest::Options),
     /// Sends the same random operations to a real etcd and to Quorate, and compares the answers.
     #[command(disable_help_flag = true)]
@@ -75,6 +77,7 @@ fn run(task: Task) -> anyhow::Result<()> {
         Task::Fix => fix(),
         Task::Mutants(options) => mutants::run(&options),
         Task::Fuzz(options) => fuzz::run(&options),
+        Task::Semver(options) => semver::run(&options),
         Task::Crashtest(options) => crashtest::run(&options),
         Task::EtcdDiff(trial) => try_servers("etcd-diff", &trial),
         Task::Nettest(trial) => try_servers("nettest", &trial),
