@@ -45,6 +45,7 @@ const TABLE: &[Row] = &[
         ],
     ),
     row("client", &["types", "wire"]),
+    row("agent", &["client"]),
     row("store", &["client"]),
     // The SDK's API uses `types` and `wire`; `member plan` gets quorum shapes from `consensus`.
     row(
@@ -57,6 +58,7 @@ const TABLE: &[Row] = &[
             "wire",
             "client",
             "server",
+            "agent",
             "store",
         ],
     ),

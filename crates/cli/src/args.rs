@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+pub(crate) use quorate_agent::parse_duration as duration;
 
 use crate::commands::{
     access, agent, approvals, audit, completion, contend, contract, dev, group, guard, import, kv,
@@ -278,27 +279,6 @@ pub(crate) fn parse() -> Cli {
     }
     let matches = command.get_matches();
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
-}
-
-/// Parses `250ms`, `10s`, `2m`, `1h`; a bare number is seconds.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let digits = text
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(text.len());
-    let number: u64 = text[..digits]
-        .parse()
-        .map_err(|_| format!("`{text}` is not a time: write 500ms, 10s, 2m or 1h"))?;
-    let milliseconds = match &text[digits..] {
-        "ms" => Some(number),
-        "" | "s" => number.checked_mul(1_000),
-        "m" => number.checked_mul(60_000),
-        "h" => number.checked_mul(3_600_000),
-        "d" => number.checked_mul(24 * 3_600_000),
-        other => return Err(format!("`{other}` is not a unit: write ms, s, m, h or d")),
-    };
-    milliseconds
-        .map(Duration::from_millis)
-        .ok_or_else(|| format!("`{text}` is too long"))
 }
 
 /// Writes a time in seconds and larger units.

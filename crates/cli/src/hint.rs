@@ -1,5 +1,6 @@
 //! The exit code and the hint for an error.
 
+use quorate_agent::process::ProcessError;
 use quorate_client::kv::KvFault;
 use quorate_client::{ApiErrorKind, Error as ClientError, ErrorKind};
 use quorate_server::{ConfigError, StartError, StopReason};
@@ -17,7 +18,9 @@ pub(crate) fn code_of(error: &anyhow::Error) -> Code {
         if let Some(error) = cause.downcast_ref::<ClientError>() {
             return code_of_client(error);
         }
-        if cause.is::<ConfigError>() {
+        if cause.is::<ConfigError>()
+            || matches!(cause.downcast_ref(), Some(ProcessError::WrongParent { .. }))
+        {
             return Code::Usage;
         }
     }

@@ -13,11 +13,12 @@ mod hint;
 mod input;
 mod output;
 mod plan;
-mod process;
 mod signals;
 mod watching;
 
 use std::process::ExitCode;
+
+use quorate_agent::process;
 
 use args::{Cli, Command};
 use context::Context;
@@ -47,10 +48,11 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
     match cli.command {
         Command::Exec(exec) => {
             // 127 is a shell's exit code for a command that cannot be run.
-            eprintln!("error: {:#}", process::become_command(&exec.command));
+            let error = anyhow::Error::new(process::become_command(&exec.command));
+            eprintln!("error: {error:#}");
             Ok(127)
         }
-        Command::Guard(guard) => commands::guard::run(&guard),
+        Command::Guard(guard) => guard.run(),
         Command::Completion(completion) => completion.run(),
         Command::Man(man) => man.run(),
         Command::Version => commands::version::run(cli.global.output),

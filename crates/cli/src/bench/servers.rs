@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 
 use anyhow::Context as _;
+use quorate_agent::process;
 
 use quorate_types::ReplicaId;
 
 use crate::commands::ports::free_ports;
 use crate::demo::cluster::Cluster;
-use crate::process;
 
 #[derive(Clone, Debug)]
 pub(super) enum Program {

@@ -7,13 +7,14 @@
 use std::future::Future;
 use std::time::Duration;
 
+use quorate_agent::guard::{self, End, Margins};
 use quorate_client::kv::{KeyRange, KvFault, KvWatchEvent, Read, WatchOptions, revision_of};
 use quorate_client::{ErrorKind, Kv, Lock, Session, SessionEvent, SessionEvents, SessionOptions};
 use serde::Serialize;
 
 use crate::args::duration;
 use crate::clock;
-use crate::commands::guard::{self, End, MarginArgs, Margins};
+use crate::commands::guard::MarginArgs;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::output;

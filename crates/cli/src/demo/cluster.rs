@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 
 use anyhow::Context as _;
+use quorate_agent::process;
 use quorate_types::ReplicaId;
 
 use crate::commands::ports::free_ports;
-use crate::process;
 
 pub(crate) const SERVERS: u64 = 3;
 

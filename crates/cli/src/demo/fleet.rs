@@ -6,13 +6,13 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use quorate_agent::process;
 use quorate_types::NodeName;
 use rustix::process::{Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
 use super::record;
-use crate::process;
 
 pub(super) struct NodeSettings<'a> {
     pub(super) directory: &'a Path,

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
+use quorate_agent::process;
 use quorate_client::api::{OperationStatus, ShardList};
 use quorate_client::{Client, ClientOptions, GroupName, NodeName, OperationPlan, ShardOrder};
 use quorate_store::client::Store;
@@ -23,7 +24,6 @@ use crate::commands::moves::human;
 use crate::commands::op::plans;
 use crate::context::{Context, node_name};
 use crate::exit::{Code, Failure};
-use crate::process;
 use crate::signals::StopSignals;
 
 const SHARDS: u32 = 12;

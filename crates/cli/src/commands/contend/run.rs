@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
+use quorate_agent::guard::{self, End, Line, Margins};
+use quorate_agent::process::ProcessError;
 use quorate_client::{GroupName, Leadership, TenureId};
 use tokio::task::JoinSet;
 
 use crate::clock;
-use crate::commands::guard::{self, End, Line, Margins};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ended {
@@ -49,7 +50,7 @@ pub(super) struct Runs {
     /// Leaderships whose COMMAND cannot start yet: the lease is about to end, or the COMMAND of an
     /// earlier tenure still runs.
     waiting: BTreeMap<GroupName, Leadership>,
-    ends: JoinSet<(GroupName, anyhow::Result<End>)>,
+    ends: JoinSet<(GroupName, Result<End, ProcessError>)>,
 }
 
 impl Runs {

@@ -85,7 +85,8 @@ fn depose_quorum(text: &str) -> Result<DeposeQuorum, String> {
 }
 
 fn milliseconds(text: &str) -> Result<u64, String> {
-    u64::try_from(duration(text)?.as_millis()).map_err(|_| format!("`{text}` is too long"))
+    let time = duration(text).map_err(|error| error.to_string())?;
+    u64::try_from(time.as_millis()).map_err(|_| format!("`{text}` is too long"))
 }
 
 impl SpecArgs {

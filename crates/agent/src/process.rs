@@ -3,14 +3,49 @@
 //! No `unsafe` code runs between fork and exec. Instead, the child first asks for its own death
 //! signal, then checks that its parent is still the process that started it.
 
-use std::fs;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus};
+use std::{fs, io};
 
-use anyhow::Context;
 use rustix::process::{Pid, Signal};
 
-use crate::exit::Failure;
+/// Why a process could not be started or supervised.
+#[derive(Debug, thiserror::Error)]
+pub enum ProcessError {
+    /// A system call failed.
+    #[error("{action}")]
+    System {
+        /// What was tried.
+        action: String,
+        /// The system's error.
+        source: io::Error,
+    },
+    /// The process to die with is not the parent, or has died already.
+    #[error("--die-with {expected}: the parent of this process is {found}")]
+    WrongParent {
+        /// The given process id.
+        expected: u32,
+        /// The parent's process id.
+        found: u32,
+    },
+    /// The command is empty.
+    #[error("no command to run")]
+    NoCommand,
+}
+
+/// Adds what was tried to the error of a system call.
+pub(crate) trait Context<T> {
+    fn context(self, action: &str) -> Result<T, ProcessError>;
+}
+
+impl<T, E: Into<io::Error>> Context<T> for Result<T, E> {
+    fn context(self, action: &str) -> Result<T, ProcessError> {
+        self.map_err(|error| ProcessError::System {
+            action: action.to_owned(),
+            source: error.into(),
+        })
+    }
+}
 
 /// Runs this program, even if an upgrade has replaced or removed its file.
 pub(crate) fn this_program() -> Command {
@@ -24,7 +59,7 @@ pub(crate) fn this_program() -> Command {
 ///
 /// The kernel ties the death signal to the *thread* that starts the child, so start it from the
 /// main thread.
-pub(crate) fn dying_with_us() -> Command {
+pub fn dying_with_us() -> Command {
     let mut command = this_program();
     command
         .arg("--die-with")
@@ -33,32 +68,35 @@ pub(crate) fn dying_with_us() -> Command {
 }
 
 /// Makes this process die with `parent`. Must be called first.
-pub(crate) fn die_with(parent: u32) -> anyhow::Result<()> {
+pub fn die_with(parent: u32) -> Result<(), ProcessError> {
     rustix::process::set_parent_process_death_signal(Some(Signal::KILL))
         .context("ask to die with the parent")?;
     // If the parent died before the call above, no signal will come.
     let found =
         rustix::process::getppid().map_or(0, |pid| pid.as_raw_nonzero().get().unsigned_abs());
     if found != parent {
-        return Err(Failure::usage(format!(
-            "--die-with {parent}: the parent of this process is {found}"
-        ))
-        .into());
+        return Err(ProcessError::WrongParent {
+            expected: parent,
+            found,
+        });
     }
     Ok(())
 }
 
 /// Replaces this process with `command`. The process id stays, and with it the death signal.
-pub(crate) fn become_command(command: &[String]) -> anyhow::Error {
+pub fn become_command(command: &[String]) -> ProcessError {
     let [program, arguments @ ..] = command else {
-        return Failure::usage("no command to run").into();
+        return ProcessError::NoCommand;
     };
-    let error = Command::new(program).args(arguments).exec();
-    anyhow::Error::new(error).context(format!("run `{program}`"))
+    let source = Command::new(program).args(arguments).exec();
+    ProcessError::System {
+        action: format!("run `{program}`"),
+        source,
+    }
 }
 
 /// Converts the process id of a child.
-pub(crate) fn pid(id: u32) -> Pid {
+pub fn pid(id: u32) -> Pid {
     let raw = i32::try_from(id).expect("process ids of Linux fit");
     Pid::from_raw(raw).expect("a child's process id is not zero")
 }

@@ -1,0 +1,21 @@
+//! Runs commands on a node. [`serve`] runs the steps of operations; a [`guard`] runs one command
+//! while a lease lasts.
+//!
+//! Both start children by running the current program again. That program must pass on:
+//!
+//! | Arguments | To |
+//! |---|---|
+//! | `--die-with PID`, before anything else | [`process::die_with`] |
+//! | `__exec -- COMMAND` | [`process::become_command`] |
+//! | `__guard --term-at NS --kill-at NS -- COMMAND` | [`guard::run`] |
+//!
+//! Deliberately absent: flags, hints, and exit codes for errors. They are in `cli`.
+
+mod config;
+pub mod guard;
+pub mod process;
+mod session;
+mod step;
+
+pub use config::{Config, ConfigError, DurationError, parse_duration};
+pub use session::serve;
