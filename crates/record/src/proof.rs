@@ -18,7 +18,10 @@ pub trait Subtrees {
 
 /// Where the right half of a tree over so many items begins: the largest power of two below.
 fn half(items: u64) -> u64 {
-    items.next_power_of_two() / 2
+    // A checkpoint may claim any size.
+    items
+        .checked_next_power_of_two()
+        .map_or(1 << 63, |all| all / 2)
 }
 
 /// The root of the tree over the items `from..to`, of which there must be at least one.
@@ -190,6 +193,13 @@ mod tests {
     fn root(size: u64) -> (u64, Hash) {
         let Ok(root) = root_of(&items(), size);
         (size, root)
+    }
+
+    #[test]
+    fn a_proof_for_the_largest_size_is_checked_without_overflow() {
+        let hash = hash_of(b"item");
+        assert!(!has_item(&[hash], (0, hash), (u64::MAX, hash)));
+        assert!(!continues(&[hash], (1, hash), (u64::MAX, hash)));
     }
 
     #[test]
