@@ -1,11 +1,14 @@
 //! Writes the seeds of every target: golden files, encoded messages, and a few arbitrary inputs for
 //! targets that read choices.
 
+use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_codec::decode_entry;
 use quorate_consensus::Body;
+use quorate_coord::{Command, Envelope, Event, FEATURE_LEVEL_MAX, State};
+use quorate_record::Item;
 use quorate_types::{
     ContractVersion, DirectiveSeq, GroupName, NodeName, RequestId, Revision, SessionId,
 };
@@ -39,6 +42,18 @@ fn main() {
     }
     seeds.write("coord_apply", "golden_commands", &commands(&golden));
     client_protocol(&seeds);
+    audit_items(&seeds);
+    seeds.write(
+        "audit_proof",
+        "checkpoint",
+        &quorate_fuzz::audit_proof::seed(),
+    );
+    for (name, seed) in ["proof", "claims", "keys"]
+        .iter()
+        .zip(quorate_fuzz::tenure_proof::seeds())
+    {
+        seeds.write("tenure_proof", name, &seed);
+    }
     for target in [
         "coord_apply",
         "consensus_step",
@@ -71,8 +86,9 @@ impl Seeds {
 fn golden(folder: &Path) -> Vec<(String, Vec<u8>)> {
     let files = fs::read_dir(folder).expect("there are golden files");
     let mut golden: Vec<_> = files
-        .map(|file| {
-            let path = file.expect("the folder can be read").path();
+        .map(|file| file.expect("the folder can be read").path())
+        .filter(|path| path.extension().is_some_and(|it| it == "hex"))
+        .map(|path| {
             let text = fs::read_to_string(&path).expect("a golden file is text");
             let digits: Vec<u8> = text.bytes().filter(u8::is_ascii_hexdigit).collect();
             let byte = |pair: &[u8]| {
@@ -88,19 +104,50 @@ fn golden(folder: &Path) -> Vec<(String, Vec<u8>)> {
     golden
 }
 
-/// The golden entries' commands as an input of `coord_apply`, each with choices of request and
-/// time.
+/// The golden entries' commands as an input of `coord_apply`, each with choices of request, time
+/// and user.
 fn commands(golden: &[(String, Vec<u8>)]) -> Vec<u8> {
-    let mut bytes = vec![1];
+    let mut bytes = vec![1, 0, 0];
     for (name, entry) in golden.iter().filter(|(name, _)| name.starts_with("entry")) {
         let entry = decode_entry(entry).unwrap_or_else(|why| panic!("{name}: {why}"));
         if let Body::Command(envelope) = entry.body {
             let command = postcard::to_allocvec(&envelope.command);
             bytes.extend(command.expect("encoding to memory cannot fail"));
-            bytes.extend([0, 0]);
+            bytes.extend([0, 0, 0]);
         }
     }
     bytes
+}
+
+/// Applies the golden log at the newest level, and writes an item for each kind of change.
+fn audit_items(seeds: &Seeds) {
+    let log = include_bytes!("../../crates/codec/tests/golden/log_v5.zst");
+    let log = zstd::decode_all(log.as_slice()).expect("the log unpacks");
+    let (mut state, mut events) = (State::new(), Vec::new());
+    for bytes in postcard::from_bytes::<Vec<&[u8]>>(&log).expect("the log is a list") {
+        let entry = decode_entry(bytes).expect("a golden entry decodes");
+        let Body::Command(envelope) = &entry.body else {
+            continue;
+        };
+        let mut envelope = Envelope::clone(envelope);
+        if let Command::RaiseFeatureLevel { level } = &mut envelope.command {
+            *level = FEATURE_LEVEL_MAX;
+        }
+        let _ = state.apply(entry.index, entry.term, &envelope, &mut events);
+    }
+    let mut seen = HashSet::new();
+    for event in events {
+        let Event::Recorded { item, .. } = event else {
+            continue;
+        };
+        let changes = Item::decode(&item).expect("our item decodes").changes;
+        if changes
+            .iter()
+            .any(|change| seen.insert(std::mem::discriminant(change)))
+        {
+            seeds.write("audit_item", &format!("item_{}", seen.len()), &item);
+        }
+    }
 }
 
 /// Arbitrary choices, mostly small numbers (constants: Knuth's MMIX).

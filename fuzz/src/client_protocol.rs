@@ -49,6 +49,13 @@ pub fn run(data: &[u8]) {
         22 => drop(round::<api::TransferLeader>(bytes)),
         23 => drop(round::<api::ServerStatus>(bytes)),
         24 => drop(round::<api::Contract>(bytes)),
+        25 => drop(round::<api::SignedProof>(bytes)),
+        26 => drop(round::<quorate_wire::ProofKeys>(bytes)),
+        27 => drop(round::<api::RecordPage>(bytes)),
+        28 => drop(round::<api::RecordProof>(bytes)),
+        29 => drop(round::<api::ProveTenure>(bytes)),
+        30 => drop(round::<api::ReadRecord>(bytes)),
+        31 => drop(round::<api::ProveRecord>(bytes)),
         _ => {}
     }
 }

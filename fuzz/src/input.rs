@@ -34,6 +34,31 @@ impl<'a> Input<'a> {
         u64::from(self.u8()) % bound
     }
 
+    /// One of 1 to 256 options.
+    pub fn pick<T>(&mut self, options: impl IntoIterator<Item = T>) -> T {
+        let mut options: Vec<T> = options.into_iter().collect();
+        options.swap_remove(usize::from(self.u8()) % options.len())
+    }
+
+    /// Up to three values.
+    pub fn several<T>(&mut self, mut make: impl FnMut(&mut Self) -> T) -> Vec<T> {
+        (0..self.below(4)).map(|_| make(self)).collect()
+    }
+
+    /// Usually 1 to 3, sometimes an extreme.
+    pub fn count(&mut self) -> u32 {
+        match self.u8() {
+            248..=251 => 0,
+            252.. => u32::MAX,
+            byte => 1 + u32::from(byte % 3),
+        }
+    }
+
+    /// A short text, which may be empty or need escaping.
+    pub fn text(&mut self) -> String {
+        self.pick(["a", "größe", "", "{\n"]).to_owned()
+    }
+
     /// A boolean.
     pub fn flag(&mut self) -> bool {
         self.u8() & 1 == 1

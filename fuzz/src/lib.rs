@@ -17,6 +17,11 @@ pub mod peer_hello;
 pub mod peer_message;
 pub mod snapshot_image;
 
+pub mod audit_item;
+pub mod audit_proof;
+#[cfg(feature = "api")]
+pub mod tenure_proof;
+
 pub mod data_dir;
 pub mod forge;
 pub mod log_files;

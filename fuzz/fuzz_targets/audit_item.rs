@@ -1,0 +1,4 @@
+//! Fuzzes `quorate_fuzz::audit_item`.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| quorate_fuzz::audit_item::run(data));
