@@ -67,6 +67,7 @@ pub(crate) fn sentence(message: &M) -> String {
         M::SpreadConflict { label, value } => {
             format!("it has a replica with {label}={value} already")
         }
+        M::ShardUnplaced => "no node hosts it yet; start its nodes first".into(),
         M::SingleSlot => "it has a single slot".into(),
         M::LastShard => "no shard has the slots after its own".into(),
         M::NotMerging => "it does not merge".into(),

@@ -1,7 +1,5 @@
 //! Frozen: the sentences that feature levels 1 and 2 store. Any change makes a server diverge from
 //! the released ones, which is why this is a copy of `english` and shares nothing with it.
-//!
-//! A message of a later level never gets here; let its arm return an empty string.
 
 use quorate_types::{AccessGrant, NodeAdmission, NodeName, OperationOrder, TransferMode};
 
@@ -225,6 +223,8 @@ pub(crate) fn sentence(message: &M) -> String {
         M::RevokePermission { role } => {
             format!("take a permission from the key space's role {role:?}")
         }
+        // Messages of later levels never get here.
+        _ => String::new(),
     }
 }
 

@@ -101,6 +101,7 @@ pub enum Message {
     NotAShard,
     HandoverNeeded,
     ShardUnsettled,
+    ShardUnplaced,
     HasReplica {
         node: NodeName,
     },

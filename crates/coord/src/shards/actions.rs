@@ -334,12 +334,15 @@ impl State {
             return false;
         };
         let spec = &self.shards.sets[&shard.set].spec;
-        let mut hosts = shard
-            .wanted()
-            .filter_map(|node| self.shards.hosts.get(node));
-        let is_due =
-            shard.merges_into.is_some() && hosts.any(|it| it.is_lost(spec, self.cluster_time));
-        drop(hosts);
+        let is_lost = |node| {
+            self.shards
+                .hosts
+                .get(node)
+                .is_some_and(|it| it.is_lost(spec, self.cluster_time))
+        };
+        // Level 2 accepts a merge of shards that no node hosts.
+        let is_stuck = shard.wanted().next().is_none() || shard.wanted().any(is_lost);
+        let is_due = shard.merges_into.is_some() && is_stuck;
         if is_due {
             self.edit_shard(cx, id, |shard| shard.merges_into = None);
         }

@@ -169,6 +169,10 @@ impl State {
     /// A shard that neither moves nor merges.
     fn find_settled(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
         let (id, shard) = self.find_shard(name)?;
+        // Placement leaves merging shards alone, so these would never get replicas.
+        if self.has_planners() && shard.replicas.is_empty() {
+            return Err(cannot(name, Message::ShardUnplaced));
+        }
         let mut linked = self.shards.index.linked_to(name);
         if shard.is_moving() || linked.any(|other| self.shards.moving.contains(&other)) {
             return Err(cannot(name, Message::ShardUnsettled));

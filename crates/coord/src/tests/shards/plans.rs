@@ -125,3 +125,18 @@ fn order_survives_a_plan_that_did_not_see_it_and_a_restart() {
     fleet.settle();
     assert_eq!(fleet.hosted(), counts([("a2", 4), ("b1", 4)]));
 }
+
+#[test]
+fn merge_before_any_node_hosts_the_shards_does_not_block_their_placement() {
+    for level in [2, 3] {
+        let mut fleet = Fleet::at_level(level, &[], 2);
+        let merged = fleet.steer(ShardOrder::Merge {
+            shard: group("s/0000"),
+        });
+        assert_eq!(merged.is_ok(), level == 2);
+        fleet.world.raise(3);
+        fleet.join("a1");
+        fleet.settle();
+        assert_eq!(fleet.hosted(), counts([("a1", 2)]));
+    }
+}
