@@ -181,7 +181,7 @@ impl State {
         Err(denied(caller, action, on))
     }
 
-    pub(crate) fn is_admin(&self, caller: &Principal) -> bool {
+    fn is_admin(&self, caller: &Principal) -> bool {
         let user = self.auth.user(caller.as_str());
         user.is_some_and(|user| user.roles.contains(ROOT))
     }
@@ -199,7 +199,7 @@ impl State {
     }
 
     /// Whether a session was opened by somebody else than the caller.
-    pub(crate) fn is_of_another(&self, caller: &Principal, session: SessionKey) -> bool {
+    fn is_of_another(&self, caller: &Principal, session: SessionKey) -> bool {
         // It may have been opened before access control was turned on.
         self.live(session).is_some_and(|found| {
             found.principal != *caller && found.principal.as_str() != ANONYMOUS

@@ -328,23 +328,20 @@ impl State {
     }
 
     /// What the agent of a node says about the label by which an operation is limited.
-    pub(crate) fn limit_label(&self, plan: &OperationPlan, node: &NodeName) -> Option<&String> {
+    fn limit_label(&self, plan: &OperationPlan, node: &NodeName) -> Option<&String> {
         let (label, _) = plan.limits.per_label.as_ref()?;
         self.operations.agents.get(node)?.labels.get(label)
     }
 
     /// Marks the operations as changed, which wakes their agents.
-    pub(crate) fn touch_operations(&mut self, cx: &mut Context<'_>) {
+    fn touch_operations(&mut self, cx: &mut Context<'_>) {
         let now = self.revision_next();
         Arc::make_mut(&mut self.operations).ordered_at = now;
         cx.changed = true;
         cx.drives = true;
     }
 
-    pub(crate) fn operation_mut(
-        &mut self,
-        number: OperationNumber,
-    ) -> Result<&mut Operation, Rejection> {
+    fn operation_mut(&mut self, number: OperationNumber) -> Result<&mut Operation, Rejection> {
         let store = Arc::make_mut(&mut self.operations);
         let operation = store.operations.get_mut(&number);
         let operation = operation.filter(|it| !it.is_over);
@@ -381,7 +378,7 @@ impl State {
     }
 
     /// Lets a node that was drained for a step be elected again.
-    pub(crate) fn reopen(&mut self, cx: &mut Context<'_>, node: &NodeName) {
+    fn reopen(&mut self, cx: &mut Context<'_>, node: &NodeName) {
         let is_drained = self
             .node(node)
             .is_some_and(|node| node.admission == NodeAdmission::Draining);

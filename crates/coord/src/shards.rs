@@ -75,7 +75,7 @@ impl Replica {
     }
 
     /// Whether its node knows of it.
-    pub(crate) fn is_told(&self) -> bool {
+    fn is_told(&self) -> bool {
         self.phase != ReplicaPhase::Planned
     }
 }
@@ -201,7 +201,7 @@ impl ShardStore {
     }
 
     /// Forgets nodes that are away and whose sets are all deleted.
-    pub(crate) fn forget_hosts(&mut self) {
+    fn forget_hosts(&mut self) {
         for (node, host) in self.hosts.clone() {
             if host.away_since.is_some() && !host.sets.iter().any(|set| self.sets.contains_key(set))
             {
@@ -233,7 +233,7 @@ fn unknown(name: &GroupName) -> Rejection {
     }
 }
 
-pub(crate) fn cannot(name: &GroupName, why: Message) -> Rejection {
+fn cannot(name: &GroupName, why: Message) -> Rejection {
     Rejection::CannotChangeShard {
         shard: name.clone(),
         why: why.into(),
@@ -275,7 +275,7 @@ impl State {
         self.shards.shards.contains_key(&id)
     }
 
-    pub(crate) fn find_shard(&self, name: &GroupName) -> Result<(GroupId, &Arc<Shard>), Rejection> {
+    fn find_shard(&self, name: &GroupName) -> Result<(GroupId, &Arc<Shard>), Rejection> {
         let id = self.group_id(name).ok_or_else(|| unknown(name))?;
         let shard = self.shards.shards.get(&id);
         let shard = shard.ok_or_else(|| cannot(name, Message::NotAShard))?;
@@ -336,7 +336,7 @@ impl State {
     }
 
     /// Whether a node's replica has caught up, and can lead.
-    pub(crate) fn is_replica_ready(&self, id: GroupId, node: &NodeName) -> bool {
+    fn is_replica_ready(&self, id: GroupId, node: &NodeName) -> bool {
         let standing = self.standing_for(id, node);
         standing.is_some_and(|(_, withdraws)| !withdraws)
     }
@@ -398,12 +398,7 @@ impl State {
     }
 
     /// Changes a shard, and has its nodes told.
-    pub(crate) fn edit_shard(
-        &mut self,
-        cx: &mut Context<'_>,
-        id: GroupId,
-        change: impl FnOnce(&mut Shard),
-    ) {
+    fn edit_shard(&mut self, cx: &mut Context<'_>, id: GroupId, change: impl FnOnce(&mut Shard)) {
         let now = self.revision_next();
         let store = Arc::make_mut(&mut self.shards);
         let shard = store.shards.get_mut(&id).expect("an edited shard exists");
@@ -420,7 +415,7 @@ impl State {
         cx.changed = true;
     }
 
-    pub(crate) fn file_shard(&mut self, id: GroupId, shard: Shard) {
+    fn file_shard(&mut self, id: GroupId, shard: Shard) {
         let store = Arc::make_mut(&mut self.shards);
         if shard.is_moving() {
             store.moving.insert(id);
@@ -430,7 +425,7 @@ impl State {
         store.shards.insert(id, Arc::new(shard));
     }
 
-    pub(crate) fn unfile_shard(&mut self, id: GroupId) {
+    fn unfile_shard(&mut self, id: GroupId) {
         let now = self.revision_next();
         let store = Arc::make_mut(&mut self.shards);
         let shard = store.shards.remove(&id).expect("a removed shard exists");

@@ -135,7 +135,7 @@ impl ApprovalStore {
         Ok(())
     }
 
-    pub(crate) fn drop_all(&mut self) {
+    pub(super) fn drop_all(&mut self) {
         self.waiting.clear();
     }
 

@@ -29,7 +29,7 @@ struct Candidacy {
 
 impl State {
     /// The group with this name, unless it is being deleted.
-    pub(crate) fn find_group(&self, name: &GroupName) -> Result<GroupId, Rejection> {
+    pub(super) fn find_group(&self, name: &GroupName) -> Result<GroupId, Rejection> {
         let id = self.groups.derived.names.get(name).copied();
         let id = id.ok_or_else(|| Rejection::UnknownGroup {
             group: name.clone(),
@@ -52,7 +52,7 @@ impl State {
         }
     }
 
-    pub(crate) fn batch_outcome(refused: Vec<(u32, Rejection)>) -> Outcome {
+    pub(super) fn batch_outcome(refused: Vec<(u32, Rejection)>) -> Outcome {
         if refused.is_empty() {
             Self::done()
         } else {
@@ -287,7 +287,7 @@ impl State {
     }
 
     /// Drops a pending handover, whether or not the holder is draining.
-    pub(crate) fn call_off(&mut self, cx: &mut Context<'_>, id: GroupId) {
+    pub(super) fn call_off(&mut self, cx: &mut Context<'_>, id: GroupId) {
         if self.by_id(id).phase == Phase::Draining {
             self.stop_drain(cx, id, Cause::Aborted, Retry::Never);
         } else {

@@ -26,7 +26,7 @@ pub const REPORTS_KEPT_MAX: usize = 16;
 
 impl GroupBody {
     /// Removes a contender and its report of the holder. Once the holder is deposed, reports stay.
-    pub(crate) fn remove_contender(&mut self, session: SessionId) {
+    pub(super) fn remove_contender(&mut self, session: SessionId) {
         self.contenders.remove(&session);
         let is_believed = self.phase.is_believed();
         if let Some(tenure) = self.tenure_mut().filter(|_| is_believed) {
@@ -189,7 +189,7 @@ impl State {
 }
 
 /// The reports that deposed the holder of a tenure that is over; if too many, the first by session.
-pub(crate) fn reports_to_keep(tenure: &crate::groups::group::Tenure) -> Arc<[FaultReport]> {
+pub(super) fn reports_to_keep(tenure: &crate::groups::group::Tenure) -> Arc<[FaultReport]> {
     if tenure.revoked_for != Some(Cause::Deposed) {
         return Arc::default();
     }

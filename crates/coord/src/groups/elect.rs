@@ -105,12 +105,12 @@ impl Bid {
     }
 
     /// Whether an operator's order names this contender.
-    pub(crate) fn is_ordered(&self) -> bool {
+    pub(super) fn is_ordered(&self) -> bool {
         self.ordered
     }
 
     /// Whether its priority and locality are at least the other's.
-    pub(crate) fn is_ranked_at_least(&self, other: &Self) -> bool {
+    pub(super) fn is_ranked_at_least(&self, other: &Self) -> bool {
         (self.priority, self.locality) >= (other.priority, other.locality)
     }
 }
@@ -129,7 +129,7 @@ fn locality(group: &Group, node: &Node) -> u64 {
 }
 
 /// The first required label that the node lacks.
-pub(crate) fn missing_label<'a>(group: &'a Group, node: &Node) -> Option<(&'a String, &'a String)> {
+pub(super) fn missing_label<'a>(group: &'a Group, node: &Node) -> Option<(&'a String, &'a String)> {
     group
         .spec
         .require
@@ -169,7 +169,7 @@ impl State {
     }
 
     /// The contender's bid, or the first rule that excludes it. `prepares`: it has to prepare.
-    pub(crate) fn bid(
+    pub(super) fn bid(
         &self,
         group: &Group,
         session: SessionId,
@@ -216,7 +216,7 @@ impl State {
     /// The bid of a contender even if its node's limits, or a cool-down after it led, exclude it.
     /// `None` if anything else does. The freshest policy needs it when no contender within limits
     /// is as fresh: limits spread load, and must never cost data.
-    pub(crate) fn bid_beyond_limits(
+    pub(super) fn bid_beyond_limits(
         &self,
         group: &Group,
         session: SessionId,
@@ -254,7 +254,7 @@ impl State {
     }
 
     /// The holder's bid for its own group, whose load is counted once.
-    pub(crate) fn holder_bid(&self, group: &Group) -> Option<Bid> {
+    pub(super) fn holder_bid(&self, group: &Group) -> Option<Bid> {
         let holder = group.holder()?;
         let contender = group.contenders.get(&holder).expect("a holder stands");
         let name = self
@@ -268,7 +268,7 @@ impl State {
     }
 
     /// The bids of all eligible contenders except one.
-    pub(crate) fn bids(&self, group: &Group, prepares: bool, save: Option<SessionId>) -> Vec<Bid> {
+    pub(super) fn bids(&self, group: &Group, prepares: bool, save: Option<SessionId>) -> Vec<Bid> {
         let mut bids = Vec::with_capacity(group.contenders.len());
         for (session, contender) in group.contenders.iter() {
             if Some(*session) != save
@@ -291,7 +291,7 @@ impl State {
     }
 
     /// When the first contender that is cooling down here may be elected again.
-    pub(crate) fn cooldown_end(&self, group: &Group) -> Option<ClusterTime> {
+    pub(super) fn cooldown_end(&self, group: &Group) -> Option<ClusterTime> {
         let standing = |node: &NodeName| {
             let session = self.node(node).and_then(|n| n.session);
             session.is_some_and(|s| group.contenders.contains_key(&s))
@@ -306,7 +306,7 @@ impl State {
 
 /// The best bid for a group, and the criterion that decided. Last resorts count only if there is no
 /// other bid.
-pub(crate) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<(Bid, Criterion)> {
+pub(super) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<(Bid, Criterion)> {
     if bids.iter().any(|bid| !bid.last) {
         bids.retain(|bid| !bid.last);
     }

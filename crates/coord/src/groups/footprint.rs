@@ -105,7 +105,7 @@ fn room(node: &Node) -> (bool, bool) {
 
 impl State {
     /// Edits a group and updates indexes and counters.
-    pub(crate) fn edit<R>(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody) -> R) -> R {
+    pub(super) fn edit<R>(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody) -> R) -> R {
         let mut result = None;
         self.change(id, |group| result = Some(change(group)));
         result.expect("the change was made")
@@ -144,7 +144,7 @@ impl State {
         Changed { group, old }
     }
 
-    pub(crate) fn file_group(&mut self, id: GroupId, key: GroupKey, body: Arc<GroupBody>) {
+    pub(super) fn file_group(&mut self, id: GroupId, key: GroupKey, body: Arc<GroupBody>) {
         self.groups.derived.names.insert(key.name.clone(), id);
         self.count(id, &Footprint::of(&body), Sign::Plus);
         self.groups
@@ -152,7 +152,7 @@ impl State {
             .insert(id, Arc::new(Group { id, key, body }));
     }
 
-    pub(crate) fn unfile_group(&mut self, id: GroupId) {
+    pub(super) fn unfile_group(&mut self, id: GroupId) {
         let group = self
             .groups
             .by_id
@@ -196,7 +196,7 @@ impl State {
     }
 
     /// Records that a session contends for a group, or no longer does.
-    pub(crate) fn note_contending(&mut self, session: SessionId, id: GroupId, stands: bool) {
+    pub(super) fn note_contending(&mut self, session: SessionId, id: GroupId, stands: bool) {
         self.seat(session, |seat| {
             if stands {
                 seat.contending.insert(id);

@@ -312,7 +312,7 @@ impl GroupBody {
     }
 
     /// Adds a contender, or changes it.
-    pub(crate) fn set_contender(&mut self, session: SessionId, contender: Contender) {
+    pub(super) fn set_contender(&mut self, session: SessionId, contender: Contender) {
         if !self.contenders.contains_key(&session) {
             self.make_room(1);
         }
@@ -327,7 +327,7 @@ impl GroupBody {
     }
 
     /// Frees spare memory that was reserved while the group was read from a snapshot.
-    pub(crate) fn fit(&mut self) {
+    pub(super) fn fit(&mut self) {
         self.make_room(0);
         if self.cooldowns.is_empty() {
             self.cooldowns = Arc::default();
@@ -350,12 +350,12 @@ impl GroupBody {
     }
 
     /// The current tenure, to change it.
-    pub(crate) fn tenure_mut(&mut self) -> Option<&mut Tenure> {
+    pub(super) fn tenure_mut(&mut self) -> Option<&mut Tenure> {
         self.tenure.as_mut().map(Arc::make_mut)
     }
 
     /// The current tenure of the group with this key.
-    pub(crate) fn tenure_of(&self, key: &GroupKey) -> Option<TenureOf> {
+    pub(super) fn tenure_of(&self, key: &GroupKey) -> Option<TenureOf> {
         let tenure = self.tenure.as_ref()?;
         Some(TenureOf {
             key: key.tenure(tenure.number),
@@ -381,14 +381,14 @@ impl GroupBody {
         self.predecessor.is_some() || tenure.is_some_and(|it| it.activated_at.is_some())
     }
 
-    pub(crate) fn holder_withdraws(&self) -> bool {
+    pub(super) fn holder_withdraws(&self) -> bool {
         self.holder()
             .and_then(|h| self.contenders.get(&h))
             .is_some_and(|c| c.withdrawing)
     }
 
     /// Whether a contender has a higher priority than the holder, eligible or not.
-    pub(crate) fn is_outranked(&self) -> bool {
+    pub(super) fn is_outranked(&self) -> bool {
         let holder = self.holder().and_then(|h| self.contenders.get(&h));
         holder.is_some_and(|holder| {
             self.contenders
@@ -398,7 +398,7 @@ impl GroupBody {
     }
 
     /// Whether the last active tenure was released at a known position: no data go beyond it.
-    pub(crate) fn has_complete_release(&self) -> bool {
+    pub(super) fn has_complete_release(&self) -> bool {
         self.predecessor
             .is_some_and(|p| p.outcome == Cause::Released && p.position.is_some())
     }

@@ -25,7 +25,7 @@ const RETRY_MS_MIN: u64 = 1_000;
 
 impl State {
     /// Settles an active group: starts its pending handover, or records who outranks the holder.
-    pub(crate) fn settle_active(&mut self, cx: &mut Context<'_>, id: GroupId) {
+    pub(super) fn settle_active(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let now = self.cluster_time;
         let group = self.by_id(id);
         let Some(pending) = &group.pending else {
@@ -86,7 +86,7 @@ impl State {
         }
     }
 
-    pub(crate) fn start_drain(
+    pub(super) fn start_drain(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
@@ -126,7 +126,7 @@ impl State {
     }
 
     /// Settles a draining group: replaces a successor that can no longer follow.
-    pub(crate) fn settle_draining(&mut self, cx: &mut Context<'_>, id: GroupId) {
+    pub(super) fn settle_draining(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.by_id(id);
         let (tenure, key) = self.tenure_of(id);
         let before = tenure.successor.as_ref().map(|s| s.session);
@@ -159,7 +159,7 @@ impl State {
     }
 
     /// Replaces the successor, and tells the old one.
-    pub(crate) fn replace_successor(
+    pub(super) fn replace_successor(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
@@ -176,7 +176,7 @@ impl State {
     }
 
     /// Calls off a handover: the holder keeps leading under the same tenure.
-    pub(crate) fn stop_drain(
+    pub(super) fn stop_drain(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
@@ -230,7 +230,7 @@ impl State {
     }
 
     /// Elects the successor after the release. False if it cannot lead, or must be polled.
-    pub(crate) fn grant_heir(
+    pub(super) fn grant_heir(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,

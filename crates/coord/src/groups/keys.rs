@@ -183,7 +183,7 @@ fn write(kv: &mut KvStore, groups: &[&Group], gone: &[GroupName]) {
 
 impl State {
     /// Writes the keys of all groups that changed, at one key-value revision.
-    pub(crate) fn write_group_keys(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn write_group_keys(&mut self, cx: &mut Context<'_>) {
         if cx.moved.is_empty() && cx.gone.is_empty() {
             return;
         }

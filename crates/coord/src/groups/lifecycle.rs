@@ -70,7 +70,7 @@ impl State {
     }
 
     /// Sends a session a directive about a tenure, if the session still lives.
-    pub(crate) fn direct(
+    pub(super) fn direct(
         &mut self,
         cx: &mut Context<'_>,
         session: SessionId,
@@ -88,7 +88,7 @@ impl State {
         cx.emit(Event::Directive { session, directive });
     }
 
-    pub(crate) fn tenure_of(&self, id: GroupId) -> (&Tenure, TenureId) {
+    pub(super) fn tenure_of(&self, id: GroupId) -> (&Tenure, TenureId) {
         let group = self.by_id(id);
         let tenure = group
             .tenure
@@ -143,13 +143,13 @@ impl State {
     }
 
     /// Makes the elected contender the leader.
-    pub(crate) fn enter_active(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
+    pub(super) fn enter_active(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
         let now = self.cluster_time;
         self.transition(cx, id, Phase::Active, cause, |group| activate(group, now));
         self.direct_activate(cx, id);
     }
 
-    pub(crate) fn direct_activate(&mut self, cx: &mut Context<'_>, id: GroupId) {
+    pub(super) fn direct_activate(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.by_id(id);
         let tenure = group.tenure.as_ref().expect("an active group has a tenure");
         let holder = tenure.holder.expect("an active tenure has a holder");
@@ -165,7 +165,7 @@ impl State {
         self.direct(cx, holder, &key, kind);
     }
 
-    pub(crate) fn direct_prepare(&mut self, cx: &mut Context<'_>, id: GroupId) {
+    pub(super) fn direct_prepare(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let now = self.cluster_time;
         let predecessor = self.by_id(id).predecessor;
         let (tenure, key) = self.tenure_of(id);
@@ -183,7 +183,7 @@ impl State {
     }
 
     /// Ends the current tenure. The caller ensures that the contract allows it.
-    pub(crate) fn end_tenure(
+    pub(super) fn end_tenure(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
@@ -194,7 +194,7 @@ impl State {
     }
 
     /// Ends the current tenure, and changes something else of the group at the same time.
-    pub(crate) fn end_tenure_and(
+    pub(super) fn end_tenure_and(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
@@ -270,7 +270,7 @@ impl State {
 
     /// Orders the holder to stop. The tenure ends once it has, or is waited out (protocol, section
     /// 3).
-    pub(crate) fn revoke_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
+    pub(super) fn revoke_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
         let (tenure, key) = self.tenure_of(id);
         let holder = tenure.holder.expect("a believed tenure has a holder");
         let successor = tenure.successor.as_ref().map(|s| s.session);
@@ -384,7 +384,7 @@ impl State {
         }
     }
 
-    pub(crate) fn set_wake(&mut self, id: GroupId, wake: Option<ClusterTime>) {
+    pub(super) fn set_wake(&mut self, id: GroupId, wake: Option<ClusterTime>) {
         let group = self.by_id(id);
         if group.unsettled || group.wake != wake {
             self.edit(id, |group| {
@@ -395,12 +395,12 @@ impl State {
     }
 
     /// Removes a contender that no longer takes part in the tenure.
-    pub(crate) fn drop_contender(&mut self, id: GroupId, session: SessionId) {
+    pub(super) fn drop_contender(&mut self, id: GroupId, session: SessionId) {
         self.edit(id, |group| group.remove_contender(session));
         self.note_contending(session, id, false);
     }
 
-    pub(crate) fn remove_group(&mut self, cx: &mut Context<'_>, id: GroupId) {
+    pub(super) fn remove_group(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.by_id(id);
         let key = group.key.clone();
         let contenders: Vec<_> = group.contenders.keys().copied().collect();
@@ -429,7 +429,7 @@ fn fulfil_withdrawal(group: &mut GroupBody) {
     }
 }
 
-pub(crate) fn activate(group: &mut GroupBody, now: ClusterTime) {
+pub(super) fn activate(group: &mut GroupBody, now: ClusterTime) {
     let calm = now.plus_ms(group.spec.minimum_tenure_ms);
     group.calm_until = group.calm_until.max(calm);
     group.holder_last = None;
@@ -511,7 +511,7 @@ fn judge(group: &mut GroupBody, node: &NodeName, tenure: &Tenure, now: ClusterTi
     }
 }
 
-pub(crate) fn strike(group: &mut GroupBody, node: &NodeName, now: ClusterTime, strict: bool) {
+pub(super) fn strike(group: &mut GroupBody, node: &NodeName, now: ClusterTime, strict: bool) {
     let (base, bound) = (group.spec.cooldown_ms, group.spec.cooldown_max_ms);
     let mut cooldowns = group.cooldowns.to_vec();
     let at = cooldowns

@@ -13,7 +13,7 @@ use crate::state::State;
 
 impl State {
     /// Begins a tenure and asks all live contenders for their positions.
-    pub(crate) fn start_poll(&mut self, cx: &mut Context<'_>, id: GroupId) {
+    pub(super) fn start_poll(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.by_id(id);
         let can_answer = |session: SessionId| self.session(session).is_some_and(|s| !s.revoked);
         let asked: RareMap<SessionId, Option<Position>> = group
@@ -48,7 +48,7 @@ impl State {
     }
 
     /// Asks a contender that joined during the poll.
-    pub(crate) fn join_poll(&mut self, cx: &mut Context<'_>, id: GroupId, session: SessionId) {
+    pub(super) fn join_poll(&mut self, cx: &mut Context<'_>, id: GroupId, session: SessionId) {
         let is_new = self.edit(id, |group| {
             let tenure = group.tenure_mut().expect("a polled group has a tenure");
             let is_new = !tenure.asked.contains_key(&session);
@@ -63,7 +63,7 @@ impl State {
     }
 
     /// Removes a contender from the poll. The poll ends with the last one.
-    pub(crate) fn leave_poll(
+    pub(super) fn leave_poll(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
@@ -89,7 +89,7 @@ impl State {
     }
 
     /// Elects if enough contenders have answered. If not, starts another round at the deadline.
-    pub(crate) fn settle_poll(&mut self, cx: &mut Context<'_>, id: GroupId, at_deadline: bool) {
+    pub(super) fn settle_poll(&mut self, cx: &mut Context<'_>, id: GroupId, at_deadline: bool) {
         let group = self.by_id(id);
         let (tenure, key) = self.tenure_of(id);
         let answers = tenure.asked.values().flatten().count();

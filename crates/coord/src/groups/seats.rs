@@ -45,7 +45,7 @@ impl State {
     }
 
     /// Removes a session from a poll, or as a successor.
-    pub(crate) fn leave_aside(
+    pub(super) fn leave_aside(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
@@ -89,7 +89,7 @@ impl State {
     }
 
     /// Ends a tenure: by revocation if it is believed, otherwise at once.
-    pub(crate) fn stop_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
+    pub(super) fn stop_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
         match self.by_id(id).phase {
             Phase::Vacant | Phase::Revoking => {}
             Phase::Polling | Phase::Preparing => self.end_tenure(cx, id, cause, None),

@@ -43,7 +43,7 @@ pub(crate) struct Balance {
 }
 
 impl Balance {
-    pub(crate) fn trigger(&mut self) {
+    pub(super) fn trigger(&mut self) {
         if self.active {
             self.again = true;
         } else {
@@ -318,7 +318,7 @@ impl State {
     }
 
     /// Moves groups with a prefix, even if `spread` is off, by at most `moves_max` handovers.
-    pub(crate) fn rebalance(&mut self, cx: &mut Context<'_>, prefix: &str, moves_max: u32) -> u32 {
+    pub(super) fn rebalance(&mut self, cx: &mut Context<'_>, prefix: &str, moves_max: u32) -> u32 {
         let total = self.total();
         let merging = self.merging();
         let mut moves = 0;

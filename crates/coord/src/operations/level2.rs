@@ -43,7 +43,7 @@ enum Next {
 
 impl Operation {
     /// The value, such as a zone, by which a node counts towards `--per LABEL` while its agent is away.
-    pub(crate) fn label_of(&self, node: &NodeName) -> Option<&String> {
+    pub(super) fn label_of(&self, node: &NodeName) -> Option<&String> {
         let mut steps = self.planned().zip(&self.steps);
         let found = steps.find(|((_, planned), step)| {
             let is_planned = matches!(&planned.on, StepPlace::Node(on) if on == node);

@@ -26,7 +26,7 @@ const LOADS_EVERY_MS: u64 = 60_000;
 
 impl ShardSet {
     /// Has the placement looked at by then.
-    pub(crate) fn plan_by(&mut self, at: ClusterTime) {
+    pub(super) fn plan_by(&mut self, at: ClusterTime) {
         self.plan_at = Some(self.plan_at.map_or(at, |planned| planned.min(at)));
     }
 }
@@ -250,7 +250,7 @@ impl State {
     }
 
     /// Decides where the replicas of a set belong. Whether any is to move.
-    pub(crate) fn plan_shards(
+    pub(super) fn plan_shards(
         &mut self,
         cx: &mut Context<'_>,
         name: &GroupName,
