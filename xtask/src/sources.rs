@@ -16,10 +16,14 @@ const BANNED_IN_CORES: &[&str] = &[
     "std::collections::HashSet",
 ];
 
-/// The simulator runs the SDK's lease logic too. Clippy cannot ban paths for these files only,
-/// because their crate also has async code.
-const LEASE_LOGIC: &[&str] = &["crates/client/src/lease.rs", "crates/client/src/lease"];
-const BANNED_IN_LEASE_LOGIC: &[&str] = &[
+/// The simulator runs the SDK's lease and shard logic too. Clippy cannot ban paths for these files
+/// only, because their crate also has async code.
+const SDK_CORES: &[&str] = &[
+    "crates/client/src/lease.rs",
+    "crates/client/src/lease",
+    "crates/client/src/shards/tracker.rs",
+];
+const BANNED_IN_SDK_CORES: &[&str] = &[
     "tokio",
     "Instant",
     "SystemTime",
@@ -61,19 +65,19 @@ fn problem_of(path: &str, text: &str) -> Vec<String> {
     if lines > LINES_MAX && !is_tests {
         problems.push(format!("{path}: {lines} lines before its tests, more than {LINES_MAX}: look for the second idea"));
     }
-    let is_lease_logic = LEASE_LOGIC.iter().any(|place| path.starts_with(place));
-    if is_lease_logic {
+    let is_sdk_core = SDK_CORES.iter().any(|place| path.starts_with(place));
+    if is_sdk_core {
         // Comments may mention banned names.
         let code: String = text
             .lines()
             .filter(|line| !line.trim_start().starts_with("//"))
             .collect();
-        for banned in BANNED_IN_LEASE_LOGIC
+        for banned in BANNED_IN_SDK_CORES
             .iter()
             .filter(|banned| code.contains(**banned))
         {
             problems.push(format!(
-                "{path}: lease logic may not use `{banned}`: the simulator runs it"
+                "{path}: a core of the SDK may not use `{banned}`: the simulator runs it"
             ));
         }
     }

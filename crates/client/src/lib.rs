@@ -76,5 +76,8 @@ pub use quorate_wire::api::{
 };
 pub use quorate_wire::{ClientIdentity, ClientTls, ProofError, ProofKeys, TenureProof};
 pub use session::{Contention, Session, SessionEvent, SessionEvents, SessionOptions};
+// For the simulator; not part of the stable API.
+#[doc(hidden)]
+pub use shards::tracker::{ShardEvent, ShardTracker};
 pub use steps::StepProgress;
 pub use watch::{GroupWatch, WatchEvent};

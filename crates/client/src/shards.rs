@@ -1,10 +1,13 @@
 //! Hosts shards on a node, for its session (docs/shards.md).
 
+pub(crate) mod tracker;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_types::{GroupName, HostedShard, Revision, SessionKey};
+use quorate_types::{GroupName, SessionKey};
 
+use self::tracker::{ShardEvent, ShardTracker};
 use crate::error::Error;
 use crate::session::{Session, SessionEvent, Shared};
 
@@ -25,8 +28,8 @@ impl Session {
         stored: impl IntoIterator<Item = GroupName>,
     ) -> Result<(), Error> {
         self.report_loads(set, &BTreeMap::new()).await?;
-        let stored = stored.into_iter().map(|shard| (shard, None));
-        let following = follow(Arc::clone(self.shared()), self.key(), stored.collect());
+        let tracker = ShardTracker::new(stored);
+        let following = follow(Arc::clone(self.shared()), self.key(), tracker);
         self.shared().runtime.spawn(following);
         Ok(())
     }
@@ -63,13 +66,9 @@ impl Session {
 }
 
 /// Tells the owner what its node hosts, until the session is over.
-async fn follow(
-    shared: Arc<Shared>,
-    session: SessionKey,
-    mut known: BTreeMap<GroupName, Option<HostedShard>>,
-) {
-    let mut revision = Revision::ZERO;
+async fn follow(shared: Arc<Shared>, session: SessionKey, mut tracker: ShardTracker) {
     while !shared.is_gone() {
+        let revision = tracker.revision();
         let news = shared.until_answered(|| shared.client.take_shards(session, revision));
         let news = match news.await {
             Ok(news) => news,
@@ -78,36 +77,11 @@ async fn follow(
                 return;
             }
         };
-        let is_full = revision == Revision::ZERO;
-        revision = news.revision;
-        let mut gone: Vec<GroupName> = news.others;
-        if is_full {
-            // Those that this session was told to host. What the servers do not know of is kept.
-            let is_hosted = |name: &GroupName| news.hosted.iter().any(|it| it.shard == *name);
-            let told = known.iter().filter(|(_, shard)| shard.is_some());
-            let ended = told.filter(|(name, _)| !is_hosted(name));
-            gone.extend(ended.map(|(name, _)| name.clone()));
-        }
-        for shard in gone {
-            if known.remove(&shard).is_some() {
-                shared.tell(SessionEvent::Unhost { shard });
-            }
-        }
-        for shard in news.hosted {
-            let before = known.insert(shard.shard.clone(), Some(shard.clone()));
-            let before = before.flatten();
-            if before.as_ref() == Some(&shard) {
-                continue;
-            }
-            if before.is_some_and(|before| before.created != shard.created) {
-                let shard = shard.shard.clone();
-                shared.tell(SessionEvent::Unhost { shard });
-            }
-            shared.tell(SessionEvent::Host { shard });
-        }
-        if known.values().flatten().count() != news.count as usize {
-            // One was deleted.
-            revision = Revision::ZERO;
+        for event in tracker.on_news(news) {
+            shared.tell(match event {
+                ShardEvent::Host(shard) => SessionEvent::Host { shard },
+                ShardEvent::Unhost(shard) => SessionEvent::Unhost { shard },
+            });
         }
     }
 }

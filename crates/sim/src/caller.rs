@@ -26,6 +26,7 @@ use crate::stream::{Sender, Up};
 use crate::world::{Event, World};
 
 mod access;
+mod cleanup;
 mod key_space;
 pub(crate) mod keys;
 mod leases;
@@ -310,18 +311,15 @@ impl World {
         if let Some(command) = self.callers[caller].tasks.pop_front() {
             return self.propose(command, floor, None);
         }
-        if let Some(command) = self.turn_record_on() {
-            return self.propose(command, floor, None);
-        }
-        if let Some(command) = self.shard_command() {
-            return self.propose(command, floor, None);
-        }
-        if let Some(command) = self.operation_command() {
+        if let Some(command) = self.feature_command(caller) {
             return self.propose(command, floor, None);
         }
         if self.setup.is_guarded {
             // The key space has users of its own making.
-            if self.random.u8(..5) == 0 {
+            if self.checkers.full.state().is_guarded()
+                && !self.is_calm()
+                && self.random.u8(..3) == 0
+            {
                 let change = self.access_change();
                 return self.propose(change, floor, None);
             }
@@ -348,7 +346,8 @@ impl World {
         }
         let calm = self.is_calm();
         let violent = !calm && self.random.u32(..100) < self.setup.habits.violence;
-        let group = self.groups[self.random.usize(..self.groups.len())].clone();
+        let group = self.draw_group();
+        let group = self.groups[group].clone();
         let node = self.nodes[self.random.usize(..self.nodes.len())]
             .spec
             .name
@@ -398,6 +397,36 @@ impl World {
             _ => return plain(Request::Read),
         };
         self.propose(command, floor, None)
+    }
+
+    /// The next command for the features that this world has.
+    fn feature_command(&mut self, caller: usize) -> Option<Command> {
+        let first = self
+            .create_equal_groups(caller)
+            .or_else(|| self.turn_record_on())
+            .or_else(|| self.turn_access_on());
+        first.or_else(|| {
+            if self.is_calm() {
+                self.cleanup_command(caller)
+            } else {
+                self.shard_command().or_else(|| self.operation_command())
+            }
+        })
+    }
+
+    fn create_equal_groups(&mut self, caller: usize) -> Option<Command> {
+        let first = self.groups[self.equal_groups()].first()?;
+        if caller > 0 || self.checkers.full.state().group(first).is_some() {
+            return None;
+        }
+        let spec = GroupSpec {
+            readiness: self.random.u8(..4) > 0,
+            minimum_tenure_ms: self.random.u64(..500),
+            ..self.draw_spec(caller)
+        };
+        let names = self.groups[self.equal_groups()].iter();
+        let groups = names.map(|name| (name.clone(), spec.clone())).collect();
+        Some(Command::CreateGroups { groups })
     }
 
     fn propose(&mut self, command: Command, floor: LogIndex, writes: Option<usize>) -> Operation {

@@ -27,6 +27,8 @@ pub const LED_BOUND: Duration = Duration::from_secs(14);
 /// snapshot of 200 KB in pieces of 300 bytes, each of which waits for the one before. That takes
 /// three seconds, and may be needed twice.
 pub const CONVERGE_BOUND: Duration = Duration::from_secs(8);
+/// The longest time from the end of faults until all moves of shards and all operations have ended.
+pub const WORK_BOUND: Duration = Duration::from_secs(45);
 /// The longest that the calm is extended until clients have had enough operations answered.
 const CALM_MAX: Duration = Duration::from_secs(120);
 
@@ -120,8 +122,10 @@ impl World {
             self.judge(verdict);
         }
         self.look_who_waits(since);
+        let is_finished = quiet.is_some() || self.look_at_work(lasted);
         match quiet {
             None if lasted >= self.setup.calm_for
+                && is_finished
                 && self.stats.operations >= self.setup.operations_min
                 && self.checkers.acknowledged.newest() > acknowledged
                 && (self.checkers.changes.is_settled() || lasted > LED_BOUND) =>
@@ -162,6 +166,21 @@ impl World {
             }
         }
         self.at(now + Duration::from_millis(500), Event::Calm);
+    }
+
+    /// Checks that moves and operations end in time. Returns whether they have.
+    fn look_at_work(&mut self, lasted: Duration) -> bool {
+        let nodes: Vec<_> = self.nodes.iter().map(|node| &node.spec).collect();
+        let has_loaded = |node: usize, shard: &_| self.nodes[node].host.has_loaded(shard, self.now);
+        let verdict = self
+            .checkers
+            .endings
+            .on_calm(self.checkers.full.state(), &nodes, has_loaded);
+        let is_finished = verdict.is_ok();
+        if lasted > WORK_BOUND {
+            self.judge(verdict);
+        }
+        is_finished
     }
 
     /// Switches off servers that were removed while nobody could tell them, as people have to.

@@ -27,6 +27,7 @@ pub mod changes_hands_bounded;
 pub mod commands_take_effect;
 pub mod commits_are_held;
 pub mod commits_are_told_sparingly;
+pub mod deletions_are_ordered;
 pub mod deposed_by_quorum;
 pub mod drained_work_is_settled;
 pub mod elected_may_lead;
@@ -43,6 +44,7 @@ pub mod levels_are_followed;
 pub mod lifecycle_follows_table;
 pub mod logs_agree;
 pub mod memberships_meet;
+pub mod moves_and_operations_end;
 pub mod polls_are_answered;
 pub mod reads_are_linearizable;
 pub mod relayed_messages_end;
@@ -134,6 +136,10 @@ pub struct Checkers {
     pub steps: steps_run_once::Steps,
     /// Shards.
     pub replicas: replicas_are_kept::Replicas,
+    /// Shards, on the nodes' disks.
+    pub deletions: deletions_are_ordered::Deletions,
+    /// Shards and operations, after faults have ceased.
+    pub endings: moves_and_operations_end::Endings,
     /// How leaderships spread over nodes.
     pub spread: leaderships_are_spread::Spread,
     /// Guarantee 2, for the keys of groups.
@@ -216,11 +222,15 @@ impl Checkers {
             }
         };
         let state = self.full.state();
+        self.endings.on_committed(&before, state);
+        self.deletions.on_committed(&before, state);
+        // A retry is answered from memory, and only `exactly_once` judges its outcome.
+        let is_first = envelope.is_some_and(|envelope| self.once.note_request(envelope.request));
         let ordered = envelope
             .zip(outcome.as_ref())
             .and_then(|(envelope, outcome)| as_ordered(envelope, outcome, &before));
         let approved = match (envelope, &outcome) {
-            (Some(envelope), Some(outcome)) => {
+            (Some(envelope), Some(outcome)) if is_first => {
                 self.approvals
                     .on_committed(entry, envelope, outcome, &before, &self.roles)
             }
@@ -234,14 +244,14 @@ impl Checkers {
             Some((envelope, outcome)) => (Some(envelope), Some(outcome.clone())),
             None => (envelope, outcome),
         };
+        let decided = outcome.as_ref().filter(|_| is_first);
         // Every checker must see every entry, even if another one has failed.
         let key_space = self.key_space.on_committed(entry, envelope, state);
         let answers = match key_space {
             Ok(()) => {
                 let around = (&before, state);
                 let record = &self.key_space;
-                self.answers
-                    .on_committed(envelope, outcome.as_ref(), around, record)
+                self.answers.on_committed(envelope, decided, around, record)
             }
             Err(_) => Ok(()),
         };
@@ -249,13 +259,13 @@ impl Checkers {
             self.ends.on_committed(now, entry),
             approved,
             once,
-            match (envelope, &outcome) {
+            match (envelope, decided) {
                 (Some(envelope), Some(outcome)) => self
                     .effects
                     .on_committed(entry, envelope, outcome, &before, state),
                 _ => Ok(()),
             },
-            match (envelope, &outcome) {
+            match (envelope, decided) {
                 (Some(envelope), Some(outcome)) => {
                     self.roles.on_committed(entry, envelope, outcome, &before)
                 }
@@ -264,7 +274,7 @@ impl Checkers {
             self.best.on_committed(entry, &before, state),
             self.settled.on_committed(entry, &before, state),
             self.spread
-                .on_committed(entry, envelope, outcome.as_ref(), &before, state),
+                .on_committed(entry, envelope, decided, &before, state),
             self.group_keys.on_committed(entry, &before, state),
             self.sessions.on_committed(now, entry),
             self.tokens.on_committed(entry),
@@ -324,6 +334,7 @@ impl Checkers {
             ("commits_are_held", self.commits.checked),
             ("commits_are_held: by joint ones", self.commits.joint),
             ("commits_are_told_sparingly", self.told.checked),
+            ("deletions_are_ordered", self.deletions.checked),
             ("deposed_by_quorum", self.deposals.checked),
             ("deposed_by_quorum: reports", self.deposals.reported),
             ("drained_work_is_settled", self.work.begun),
@@ -365,6 +376,22 @@ impl Checkers {
             ("logs_agree", self.log.last().0),
             ("memberships_meet", self.memberships.checked),
             ("memberships_meet: removals", self.memberships.removals),
+            (
+                "moves_and_operations_end: operations",
+                self.endings.operations.len() as u64,
+            ),
+            (
+                "moves_and_operations_end: shards",
+                self.endings.shards.len() as u64,
+            ),
+            (
+                "moves_and_operations_end: operations across a raise",
+                self.endings.operations_at_raise,
+            ),
+            (
+                "moves_and_operations_end: shards across a raise",
+                self.endings.shards_at_raise,
+            ),
             ("polls_are_answered", self.polls.checked),
             ("reads_are_linearizable", self.reads.checked),
             ("relayed_messages_end", self.relayed.checked),

@@ -1,5 +1,5 @@
 //! A deterministic simulator around shipping code: replicas, their files, and the SDK's lease
-//! logic.
+//! and shard logic.
 //!
 //! One seed decides everything: clocks, network, disks, faults and client behaviour. The same seed
 //! gives the same trace. Only the surroundings of the service are simulated.
@@ -26,6 +26,7 @@ pub mod node;
 pub mod observe;
 mod operator;
 pub mod options;
+mod planners;
 pub mod plant;
 pub mod rebuild;
 pub mod reference;
@@ -35,6 +36,7 @@ pub mod restart;
 pub mod run;
 pub mod scenarios;
 pub mod setup;
+mod shard_polls;
 pub mod shrink;
 pub mod stats;
 pub mod stream;

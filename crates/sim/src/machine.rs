@@ -115,6 +115,8 @@ pub(crate) struct Running {
     pub(crate) calls: Vec<(CallId, Request)>,
     pub(crate) origins: BTreeMap<CallId, Origin>,
     pub(crate) streams: Vec<Stream>,
+    /// Nodes' requests that wait for a change of any shard.
+    pub(crate) shard_polls: Vec<crate::shard_polls::ShardPoll>,
     pub(crate) steps: u64,
     /// Recent events, for watchers.
     pub(crate) feed: crate::watch::Ring,
@@ -445,11 +447,7 @@ impl World {
             Output::DigestState { index, state } => {
                 self.later(server, Job::Digest { index, state });
             }
-            Output::Plan(request) => self.after(
-                server,
-                std::time::Duration::from_millis(1),
-                Job::Plan(request),
-            ),
+            Output::Plan(request) => self.start_planning(server, request),
             Output::Apply(entry) => {
                 let (tag, numbers) = note(6, entry.index().0, 0);
                 self.trace.note(now, tag, numbers, || {
@@ -587,6 +585,7 @@ impl World {
         }
         self.checkers.ends.on_state(now, server, &state, reset);
         self.tell_nodes(server, &applied, reset);
+        self.wake_shard_polls(server);
         let Some(running) = self.running(server) else {
             return;
         };
@@ -646,7 +645,7 @@ impl World {
                 self.stats.fault("state digested");
                 self.step(server, Input::StateDigested { index, digest });
             }
-            Job::Plan(request) => self.step(server, Input::Planned(request.run())),
+            Job::Plan(request) => self.finish_planning(server, &request),
             Job::Apply { entry, since } => self.applied_apart(server, *entry, since),
             Job::Receive {
                 meta,

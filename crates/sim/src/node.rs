@@ -24,9 +24,11 @@ use crate::stream::{Down, Sender, Up};
 use crate::trace::hash_bytes;
 use crate::world::{Event, World};
 
+mod batches;
 mod orders;
 mod reports;
 mod requests;
+mod shards;
 mod work;
 
 use work::Work;
@@ -34,7 +36,7 @@ use work::Work;
 /// How long to wait for an answer before sending a request again.
 const PATIENCE: Duration = Duration::from_millis(900);
 
-/// A node's timers.
+/// What wakes a node, other than its session's stream.
 #[derive(Clone, Debug)]
 pub(crate) enum Timer {
     /// Keep-alives and housekeeping.
@@ -46,6 +48,15 @@ pub(crate) enum Timer {
     },
     /// Send a request again.
     Resend { tag: u64 },
+    /// Answer the directives of the equal groups.
+    Batch,
+    /// A server has sent the node's shards, or refused to.
+    ShardNews {
+        tag: u64,
+        news: Option<Box<quorate_wire::api::ShardNews>>,
+    },
+    /// A shard's data is loaded.
+    ShardLoaded { group: usize },
 }
 
 /// Ways to answer a directive.
@@ -99,6 +110,9 @@ pub(crate) struct Node {
     priorities: BTreeMap<usize, i32>,
     /// Work in flight, by tenure.
     work: BTreeMap<TenureId, Work>,
+    /// Answers about equal groups that wait to be sent together.
+    batch: Vec<(TenureId, Reaction)>,
+    pub(crate) host: shards::Host,
 }
 
 impl Node {
@@ -139,6 +153,8 @@ impl Node {
             data: BTreeMap::new(),
             priorities: BTreeMap::new(),
             work: BTreeMap::new(),
+            batch: Vec::new(),
+            host: shards::Host::default(),
         }
     }
 
@@ -294,6 +310,12 @@ impl World {
         }
         match timer {
             Timer::Beat => self.beat(node),
+            Timer::Batch => self.send_batch(node),
+            Timer::ShardNews { tag, news } => self.on_shard_news(node, tag, news),
+            Timer::ShardLoaded { group } => {
+                self.stand_in(node, group..group + 1);
+                self.next_request(node);
+            }
             Timer::React { tenure, reaction } => self.react(node, &tenure, reaction),
             Timer::Resend { tag } => {
                 if self.nodes[node]
@@ -321,6 +343,7 @@ impl World {
             if !self.nodes[node].closing {
                 self.keep_alive(node, session, reading);
                 self.act(node, reading);
+                self.tend_shards(node, session);
             }
         } else if self.nodes[node].outstanding.is_none() {
             self.open(node);
@@ -382,23 +405,21 @@ impl World {
             |world: &mut Self, chance: u32| !calm && chance > 0 && world.random.u32(..100) < chance;
         if self.nodes[node].wants.is_empty() && self.nodes[node].beats.is_multiple_of(6) {
             self.stand(node);
-            let session = self.nodes[node].session;
-            let hosts = session.and_then(|session| self.host_shards(session));
-            self.nodes[node].wants.extend(hosts);
         }
+        self.claim_equal_groups(node);
         if per_cent(self, habits.close) {
             self.close(node);
             return;
         }
         if per_cent(self, habits.restand) {
-            let group = self.random.usize(..self.groups.len());
+            let group = self.draw_group();
             let priority = self.random.i32(0..3);
             self.nodes[node].priorities.insert(group, priority);
             let session = self.nodes[node]
                 .session
                 .expect("only who has a session acts");
             let name = self.groups[group].clone();
-            let command = if self.random.bool() {
+            let command = if self.random.bool() || !self.may_contend(node, group) {
                 Command::Withdraw {
                     session,
                     groups: vec![name],
@@ -425,7 +446,8 @@ impl World {
         }
         for tenure in self.nodes[node].believed.clone() {
             let this = &self.nodes[node];
-            if !this.lease.check(reading, &tenure) {
+            // Work would give the equal groups different positions.
+            if !this.lease.check(reading, &tenure) || self.is_batched(&tenure) {
                 continue;
             }
             if self.random.u8(..3) > 0 {

@@ -247,7 +247,7 @@ impl World {
             count(
                 "entries applied since a snapshot, none being saved",
                 applied.0 - snapshot.0,
-                setup.snapshot_entries.max(1) - 1,
+                setup.snapshot_entries_of(server).max(1) - 1,
             );
         }
         let uncommitted = consensus.entries(replica.commit().next(), replica.last_index());

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::error::ErrorKind;
 use clap::{ArgGroup, CommandFactory, Parser};
 
-use crate::calm::{CONVERGE_BOUND, LED_BOUND, WRITE_BOUND};
+use crate::calm::{CONVERGE_BOUND, LED_BOUND, WORK_BOUND, WRITE_BOUND};
 use crate::case::Case;
 use crate::checkers::calm_is_served::{CALL_MAX, SETTLED};
 use crate::scenarios;
@@ -59,6 +59,7 @@ fn bounds() -> String {
 Faults cease before the end of each run. From then on:
   a write is acknowledged within                            {WRITE_BOUND:?}
   a group that somebody can lead has a leader within        {LED_BOUND:?}
+  moves of shards and operations end within                 {WORK_BOUND:?}
   all replicas have caught up, once callers pause, within   {CONVERGE_BOUND:?}
 {SETTLED:?} after the faults, every call is answered within {CALL_MAX:?}."
     )

@@ -27,8 +27,13 @@ impl Setup {
     /// during the run. A separate generator keeps all other draws the same.
     pub(crate) fn let_releases_mix(&mut self, seed: u64) {
         let mut random = fastrand::Rng::with_seed(seed ^ 0x2e_1ea5);
-        if random.u8(..3) > 0 {
+        // Moves and operations that are under way must continue when the level rises.
+        let has_work = self.shards > 0 || self.operates;
+        if random.u8(..if has_work { 2 } else { 3 }) > 0 {
             return;
+        }
+        if has_work || random.bool() {
+            self.older_level = FeatureLevel(FEATURE_LEVEL_MAX.0 - 1);
         }
         self.older = (0..self.replicas).filter(|_| random.u8(..4) > 0).collect();
         let (begin, end) = (
@@ -58,7 +63,7 @@ impl World {
     /// Stops a server, and starts it with another release.
     pub(crate) fn change_release(&mut self, server: usize, is_older: bool) {
         let level = if is_older {
-            FEATURE_LEVEL_FIRST
+            self.setup.older_level
         } else {
             FEATURE_LEVEL_MAX
         };

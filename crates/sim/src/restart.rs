@@ -199,6 +199,9 @@ impl World {
                 State::new(),
             ),
         };
+        if meta.last.index > LogIndex::ZERO {
+            self.stats.fault("restart from a snapshot");
+        }
         let this = &self.servers[server];
         // This server may have lost what it promised.
         let is_excused = this.restored.is_some()
@@ -244,7 +247,7 @@ impl World {
             key: member_key(replica_id(server)),
             drift: self.setup.drift,
             incarnation: self.random.u64(..),
-            snapshot_entries: self.setup.snapshot_entries,
+            snapshot_entries: self.setup.snapshot_entries_of(server),
             snapshot_retain: self.setup.snapshot_retain,
             calls_max: CALLS_MAX,
             call_timeout: Duration::from_secs(2),
@@ -280,6 +283,7 @@ impl World {
             calls: Vec::new(),
             origins: BTreeMap::new(),
             streams: Vec::new(),
+            shard_polls: Vec::new(),
             steps: 0,
             feed: crate::watch::ring(&mut self.random),
             key_watches,

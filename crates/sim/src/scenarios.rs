@@ -126,14 +126,6 @@ impl Scenario {
     }
 }
 
-/// Counts that only scenarios reach: random worlds have no access control.
-pub const COUNTS: [&str; 4] = [
-    "approvals_are_needed",
-    "approvals_are_needed: overridden",
-    "roles_are_obeyed",
-    "roles_are_obeyed: refused",
-];
-
 /// The scenario with this name, or all of them for `all`.
 #[must_use]
 pub fn named(name: &str) -> Vec<Scenario> {
@@ -163,9 +155,11 @@ fn peaceful(replicas: usize, plan: Vec<(Duration, Fault)>) -> Setup {
         spares: 0,
         has_witness: false,
         older: Default::default(),
+        older_level: quorate_coord::FEATURE_LEVEL_FIRST,
         nodes: 4,
         callers: 3,
         groups: 8,
+        equal_groups: 0,
         timing: Timing {
             heartbeat_interval: ms(50),
             detection_timeout: ms(300),
@@ -204,6 +198,7 @@ fn peaceful(replicas: usize, plan: Vec<(Duration, Fault)>) -> Setup {
         is_recorded: true,
         operates: false,
         shards: 0,
+        planners_differ: false,
         tenures_max: None,
         think_max: ms(150),
         habits: Habits {

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_consensus::{Timing, TimingBounds};
-use quorate_types::DriftBound;
+use quorate_coord::FEATURE_LEVEL_FIRST;
+use quorate_types::{DriftBound, FeatureLevel};
 
 use crate::faults::{self, Fault};
 use crate::network::Quality;
@@ -52,12 +53,16 @@ pub struct Setup {
     pub has_witness: bool,
     /// The servers that start with the older release.
     pub older: BTreeSet<usize>,
+    /// The highest feature level of the older release.
+    pub older_level: FeatureLevel,
     /// How many nodes of the service.
     pub nodes: usize,
     /// How many callers there are. They have no sessions.
     pub callers: usize,
     /// How many groups there are.
     pub groups: usize,
+    /// How many more groups are created with one spec, and handled by nodes in batches.
+    pub equal_groups: usize,
     /// The backbone's timeouts.
     pub timing: Timing,
     /// The range in which timeouts may adapt.
@@ -109,6 +114,8 @@ pub struct Setup {
     pub operates: bool,
     /// How many shards the nodes host.
     pub shards: usize,
+    /// Whether some servers make wrong plans while faults strike.
+    pub planners_differ: bool,
     /// The longest pause of a caller between operations.
     pub think_max: Duration,
     /// How clients behave while faults strike.
@@ -220,9 +227,11 @@ impl Setup {
             // A separate generator, so that all other draws stay the same.
             has_witness: replicas >= 3 && fastrand::Rng::with_seed(seed ^ 0x71_7e55).u8(..5) == 0,
             older: BTreeSet::new(),
+            older_level: FEATURE_LEVEL_FIRST,
             nodes,
             callers: random.usize(3..=5),
             groups: random.usize(4..=24),
+            equal_groups: 0,
             timing,
             timing_bounds,
             drift: DriftBound::default(),
@@ -260,12 +269,10 @@ impl Setup {
             ttl_ms,
             tenures_max: None,
             is_guarded: false,
-            operates: fastrand::Rng::with_seed(seed ^ 0x09_e4a7).u8(..4) == 0,
-            shards: match fastrand::Rng::with_seed(seed ^ 0x5a_49d5).u8(..4) {
-                0 => 4,
-                _ => 0,
-            },
-            is_recorded: fastrand::Rng::with_seed(seed ^ 0x4e_c04d).bool(),
+            operates: false,
+            shards: 0,
+            planners_differ: false,
+            is_recorded: false,
             think_max: Duration::from_millis(random.u64(120..200)),
             habits,
             plan: Vec::new(),
@@ -281,9 +288,38 @@ impl Setup {
             setup.value_bytes_max = kinds[fastrand::Rng::with_seed(seed ^ 0x1a_49e6).usize(..4)];
         }
         setup.plan = faults::plan(&mut random, &setup);
+        setup.draw_features(seed);
         setup.let_releases_mix(seed);
         setup.let_votes_be_forged(seed);
         setup
+    }
+
+    /// Turns features on: all together in one world of eight, and each by itself in the others. A
+    /// separate generator keeps all other draws the same.
+    fn draw_features(&mut self, seed: u64) {
+        let mut random = fastrand::Rng::with_seed(seed ^ 0x09_e4a7);
+        let has_all = random.u8(..8) == 0;
+        self.is_guarded = has_all || random.u8(..10) == 0;
+        self.is_recorded = has_all || random.bool();
+        self.operates = has_all || random.u8(..6) == 0;
+        if has_all || random.u8(..6) == 0 {
+            self.shards = random.usize(2..=6);
+        }
+        if random.u8(..4) == 0 {
+            self.equal_groups = random.usize(8..=12);
+        }
+        self.planners_differ = random.bool();
+        // The cost of a run grows with the number of all groups.
+        self.groups = self
+            .groups
+            .saturating_sub(self.equal_groups + self.shards)
+            .max(4);
+    }
+
+    /// Entries between a server's snapshots. Servers differ, so that they restart from different
+    /// indexes.
+    pub(crate) fn snapshot_entries_of(&self, server: usize) -> u64 {
+        self.snapshot_entries.saturating_add(server as u64)
     }
 
     /// Lets a server of some worlds forge votes. A separate generator keeps all other draws the

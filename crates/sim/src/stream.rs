@@ -88,6 +88,8 @@ pub(crate) enum Origin {
         operation: u64,
         floor: LogIndex,
     },
+    /// A node's request for its shards waits for a linearizable read.
+    ShardPoll(crate::shard_polls::ShardPoll),
     /// The operator waits.
     Operator { asked: u64 },
 }
@@ -421,6 +423,7 @@ impl World {
         }
         match origin {
             Origin::Nobody => {}
+            Origin::ShardPoll(poll) => self.on_shard_poll_read(server, poll, &response),
             Origin::Operator { asked } => self.operator_answered(server, asked, &response),
             Origin::KeepAlive { node, life, stream } => {
                 let message = match response {

@@ -7,7 +7,6 @@ use serde_json::json;
 use crate::case::Case;
 use crate::options::Options;
 use crate::run::Summary;
-use crate::scenarios::COUNTS;
 
 /// Runs of this many seeds report kinds of faults that struck fewer than [`RARE`] times.
 const MANY_SEEDS: u64 = 10_000;
@@ -42,7 +41,7 @@ impl Summary {
             return Vec::new();
         }
         let checks = self.stats.checks.iter();
-        let idle = checks.filter(|(name, count)| **count == 0 && !COUNTS.contains(name));
+        let idle = checks.filter(|(_, count)| **count == 0);
         idle.map(|(checker, _)| *checker).collect()
     }
 

@@ -5,11 +5,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::time::Duration;
 
-use quorate_coord::FEATURE_LEVEL_FIRST;
 use quorate_replica::{Output, PeerMessage, Response};
 use quorate_types::{GroupName, SessionKey, Time};
 
-use crate::caller::{Caller, shards};
+use crate::caller::Caller;
 use crate::calm::Calm;
 use crate::checkers::{Checkers, Verdict, Violation};
 use crate::clock::{Clock, Moment};
@@ -24,6 +23,7 @@ use crate::operator::Operator;
 use crate::plant::Plant;
 use crate::resource::Resource;
 use crate::setup::{Clocks, Setup};
+use crate::shard_polls::ShardPoll;
 use crate::stats::Stats;
 use crate::stream::{Down, Sender, Up};
 use crate::trace::Trace;
@@ -97,6 +97,8 @@ pub(crate) enum Event {
         server: usize,
         response: Box<Response>,
     },
+    /// A node's request for its shards reaches a server.
+    ShardPoll { server: usize, poll: ShardPoll },
     /// A node's timer fires.
     Node {
         node: usize,
@@ -172,6 +174,7 @@ pub struct World {
     pub(crate) nodes: Vec<Node>,
     pub(crate) callers: Vec<Caller>,
     pub(crate) operator: Operator,
+    /// Plain groups, then equal groups, then the shards that any node was told to host.
     pub(crate) groups: Vec<GroupName>,
     pub(crate) group_index: BTreeMap<GroupName, usize>,
     pub(crate) resources: Vec<Resource>,
@@ -237,8 +240,9 @@ impl World {
     ) -> Self {
         let mut random = fastrand::Rng::with_seed(seed ^ 0x3013);
         let groups: Vec<GroupName> = (0..setup.groups)
-            .map(|at| GroupName::new(&format!("g{at:02}")).expect("a short name"))
-            .chain(shards::names(setup.shards))
+            .map(|at| format!("g{at:02}"))
+            .chain((0..setup.equal_groups).map(|at| format!("e{at:02}")))
+            .map(|name| GroupName::new(&name).expect("a short name"))
             .collect();
         let group_index = groups
             .iter()
@@ -296,7 +300,7 @@ impl World {
             let seed = world.random.u64(..);
             let mut created = Server::new(server, clock, seed);
             if world.setup.older.contains(&server) {
-                created.level_max = FEATURE_LEVEL_FIRST;
+                created.level_max = world.setup.older_level;
             }
             world.servers.push(created);
             // The spares start when they are added.
@@ -364,6 +368,23 @@ impl World {
     /// How many servers found the cluster.
     pub(crate) fn founders(&self) -> usize {
         self.setup.replicas - self.setup.spares
+    }
+
+    /// The positions of the equal groups in `groups`.
+    pub(crate) fn equal_groups(&self) -> std::ops::Range<usize> {
+        self.setup.groups..self.setup.groups + self.setup.equal_groups
+    }
+
+    /// Draws a plain group or a shard. Changing a single one of the equal groups would make them
+    /// differ for good.
+    pub(crate) fn draw_group(&mut self) -> usize {
+        let equal = self.equal_groups();
+        let at = self.random.usize(..self.groups.len() - equal.len());
+        if at < equal.start {
+            at
+        } else {
+            at + equal.len()
+        }
     }
 
     fn draw_clock(&mut self) -> Clock {
@@ -454,6 +475,16 @@ impl World {
             },
             1,
         );
+        let state = self.checkers.full.state();
+        if state.is_guarded()
+            && state.is_recorded()
+            && state.shards().next().is_some()
+            && state.operations().next().is_some()
+        {
+            self.stats
+                .worlds
+                .insert("access control, audit log, shards and operations", 1);
+        }
         self.stats.checks = self.checkers.counts();
         self.stats.rows = std::mem::take(&mut self.checkers.lifecycle.rows);
         self.stats.tenures = self.checkers.tokens.granted_count;
@@ -537,6 +568,7 @@ impl World {
                 self.on_answer(caller, operation, server, *response);
             }
             Event::Node { node, life, timer } => self.on_node_timer(node, life, timer),
+            Event::ShardPoll { server, poll } => self.on_shard_poll(server, poll),
             Event::ResumeNode { node, life } => self.resume_node(node, life),
             Event::StartNode { node } => self.start_node(node),
             Event::Caller { caller, operation } => self.on_caller(caller, operation),

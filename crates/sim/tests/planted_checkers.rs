@@ -6,7 +6,6 @@ use quorate_coord::TRANSITIONS;
 use quorate_sim::options::Options;
 use quorate_sim::plant::Plant;
 use quorate_sim::run::{hunt, run};
-use quorate_sim::scenarios::COUNTS;
 use quorate_sim::setup::Setup;
 use quorate_sim::stats::Stats;
 use quorate_sim::trace::Trace;
@@ -97,8 +96,7 @@ fn no_checker_is_idle_and_the_whole_table_is_met() {
     // Without this option, the membership seldom changes.
     stats += &clean("--seeds 0..6 --replicas 3 --members");
     for (checker, count) in &stats.checks {
-        let is_met = *count > 0 || COUNTS.contains(checker);
-        assert!(is_met, "{checker} looked at nothing");
+        assert!(*count > 0, "{checker} looked at nothing");
     }
     let missing: BTreeSet<_> = (0..TRANSITIONS.len())
         .filter(|row| !stats.rows.contains_key(row))

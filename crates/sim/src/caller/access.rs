@@ -18,7 +18,10 @@ impl World {
             Command::Decide { .. } => self.approver(),
             _ => "eve",
         };
-        let is_other = self.setup.is_guarded && !self.is_calm() && self.random.bool();
+        // With too many refusals, moves and operations would hardly get under way.
+        let is_busy = self.setup.operates || self.setup.shards > 0;
+        let odds = if is_busy && other == "eve" { 5 } else { 2 };
+        let is_other = self.setup.is_guarded && !self.is_calm() && self.random.u8(..odds) == 0;
         user(if is_other { other } else { "sim" })
     }
 
@@ -64,15 +67,35 @@ impl World {
         is_due.then_some(Command::Access { change })
     }
 
+    /// In some worlds access control is turned on, as soon as all servers support it.
+    pub(super) fn turn_access_on(&self) -> Option<Command> {
+        let state = self.checkers.full.state();
+        if !self.setup.is_guarded
+            || state.is_guarded()
+            || state.feature_level() == FEATURE_LEVEL_FIRST
+        {
+            return None;
+        }
+        let change = match state.grants().next() {
+            None => AccessChange::Grant {
+                user: user("sim"),
+                grant: AccessGrant {
+                    role: AccessRole::Admin,
+                    prefix: String::new(),
+                },
+            },
+            Some(_) => AccessChange::Enable {
+                token_key: Secret::from(b"key".as_slice()),
+            },
+        };
+        Some(Command::Access { change })
+    }
+
     /// Draws a change of roles, or something about approvals.
     pub(super) fn access_change(&mut self) -> Command {
         if self.random.bool() {
             return self.decision();
         }
-        let admin = AccessGrant {
-            role: AccessRole::Admin,
-            prefix: String::new(),
-        };
         let roles = [
             AccessRole::Viewer,
             AccessRole::Node,
@@ -93,23 +116,16 @@ impl World {
                 group
             },
         };
-        let change = match self.random.u8(..10) {
-            0 => AccessChange::Grant {
-                user: user("sim"),
-                grant: admin,
-            },
-            1 => AccessChange::Enable {
-                token_key: Secret::from(b"key".as_slice()),
-            },
-            2 | 3 => AccessChange::Grant {
+        let change = match self.random.u8(..8) {
+            0 | 1 => AccessChange::Grant {
                 user: other,
                 grant: approver,
             },
-            4 => AccessChange::Revoke {
+            2 => AccessChange::Revoke {
                 user: other,
                 grant: approver,
             },
-            5..=6 => AccessChange::Revoke {
+            3 | 4 => AccessChange::Revoke {
                 user: user("eve"),
                 grant: drawn,
             },

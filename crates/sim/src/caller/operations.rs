@@ -9,6 +9,9 @@ use quorate_types::{
 
 use crate::world::World;
 
+/// The TTL of agents that start after the faults.
+const CALM_TTL_MS: u64 = 600_000;
+
 impl World {
     /// The next command of who runs operations, in worlds that have any.
     pub(super) fn operation_command(&mut self) -> Option<Command> {
@@ -37,51 +40,63 @@ impl World {
                 ][self.random.usize(..6)],
             },
             3..6 => {
-                let is_taken = |id| state.agents().any(|(_, agent)| agent.session == id);
-                let mut free = state.sessions().filter(|session| {
-                    session.node.is_none() && !session.revoked && !is_taken(session.key.id)
-                });
-                let Some(session) = free.next().map(|session| session.key) else {
-                    let ttl_ms = self.random.u64(2_000..20_000);
-                    return Some(Command::OpenSession { ttl_ms, node: None });
-                };
                 let node = self.random.usize(..self.nodes.len());
-                Command::OfferSteps {
-                    session,
-                    node: self.nodes[node].spec.name.clone(),
-                    labels: self.nodes[node].spec.labels.clone(),
-                    commands: ["restart".to_owned()].into(),
-                }
+                self.start_agent(node)
             }
             _ => {
-                let ordered = state.operations().flat_map(|(number, operation)| {
-                    let steps = (0..).zip(&operation.steps);
-                    steps.filter_map(move |(at, step)| match step.phase {
-                        StepPhase::Ordered { session, .. } => {
-                            Some((number, at, step.attempt, session))
-                        }
-                        _ => None,
-                    })
-                });
-                let ordered: Vec<_> = ordered.collect();
-                if ordered.is_empty() {
-                    return None;
-                }
-                let (operation, step, attempt, session) =
-                    ordered[self.random.usize(..ordered.len())];
-                let session = state.session(session)?.key;
-                Command::ReportStep {
-                    session,
-                    operation,
-                    step,
-                    attempt,
-                    result: match self.random.u8(..8) {
-                        0 => StepResult::Running("40 %".into()),
-                        1 | 2 => StepResult::Failed("no".into()),
-                        _ => StepResult::Done,
-                    },
-                }
+                let result = match self.random.u8(..8) {
+                    0 => StepResult::Running("40 %".into()),
+                    1 | 2 => StepResult::Failed("no".into()),
+                    _ => StepResult::Done,
+                };
+                self.report_step(result)?
             }
+        })
+    }
+
+    /// The next command that gives a node an agent. In the calm, its session outlasts the run.
+    pub(super) fn start_agent(&mut self, node: usize) -> Command {
+        let state = self.checkers.full.state();
+        let is_taken = |id| state.agents().any(|(_, agent)| agent.session == id);
+        let free = state.sessions().find(|session| {
+            let lasts = !self.is_calm() || session.ttl_ms == CALM_TTL_MS;
+            lasts && session.node.is_none() && !session.revoked && !is_taken(session.key.id)
+        });
+        let Some(session) = free.map(|session| session.key) else {
+            let ttl_ms = if self.is_calm() {
+                CALM_TTL_MS
+            } else {
+                self.random.u64(2_000..20_000)
+            };
+            return Command::OpenSession { ttl_ms, node: None };
+        };
+        Command::OfferSteps {
+            session,
+            node: self.nodes[node].spec.name.clone(),
+            labels: self.nodes[node].spec.labels.clone(),
+            commands: ["restart".to_owned()].into(),
+        }
+    }
+
+    /// An agent's report about any step that is ordered.
+    pub(super) fn report_step(&mut self, result: StepResult) -> Option<Command> {
+        let state = self.checkers.full.state();
+        let ordered = state.operations().flat_map(|(number, operation)| {
+            let steps = (0..).zip(&operation.steps);
+            steps.filter_map(move |(at, step)| match step.phase {
+                StepPhase::Ordered { session, .. } => Some((number, at, step.attempt, session)),
+                _ => None,
+            })
+        });
+        let (operation, step, attempt, session) =
+            self.random.choice(ordered.collect::<Vec<_>>())?;
+        let session = state.session(session)?.key;
+        Some(Command::ReportStep {
+            session,
+            operation,
+            step,
+            attempt,
+            result,
         })
     }
 

@@ -108,8 +108,7 @@ impl Approvals {
         before: &State,
         roles: &Roles,
     ) -> Verdict {
-        let is_repeated = before.dedup_lookup(&envelope.request).is_some();
-        if is_repeated || envelope.request == RequestKey::Internal {
+        if envelope.request == RequestKey::Internal {
             return Ok(());
         }
         let now = before.cluster_time().max(envelope.cluster_time);

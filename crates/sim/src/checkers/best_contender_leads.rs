@@ -25,7 +25,7 @@ pub struct Best {
 }
 
 /// The node of a contender that may certainly lead the group: it has no limits.
-pub(super) fn surely_eligible<'a>(
+pub(crate) fn surely_eligible<'a>(
     state: &'a State,
     group: &Group,
     session: SessionId,

@@ -47,10 +47,6 @@ impl Effects {
         after: &State,
     ) -> Verdict {
         let request = &envelope.request;
-        if before.dedup_lookup(request).is_some() {
-            // Repeated requests are answered from memory (`exactly_once`).
-            return Ok(());
-        }
         let step = Step {
             entry,
             before,
@@ -248,7 +244,9 @@ impl Step<'_> {
                 (!is_there).then_some("nobody works on the node")
             }
             // `steps_run_once` follows them.
-            Command::SteerOperation { .. } | Command::ReportStep { .. } => None,
+            Command::SteerOperation { .. }
+            | Command::ReportStep { .. }
+            | Command::Operations(_) => None,
             Command::CreateShards { set, count, .. } => {
                 let shards = after.shards().filter(|(_, shard)| shard.set == *set);
                 (shards.count() != *count as usize).then_some("a shard is missing")
@@ -261,7 +259,7 @@ impl Step<'_> {
                 (!is_host).then_some("the node hosts no shards")
             }
             // `replicas_are_kept` follows them.
-            Command::SteerShards { .. } | Command::ShardMerged { .. } => None,
+            Command::SteerShards { .. } | Command::ShardMerged { .. } | Command::Shards(_) => None,
             // `roles_are_obeyed` follows them.
             Command::Access { .. }
             | Command::AskForMembers { .. }
@@ -586,3 +584,6 @@ fn violation(what: String) -> Violation {
         what,
     }
 }
+
+#[cfg(test)]
+mod tests;

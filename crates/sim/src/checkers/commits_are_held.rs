@@ -8,10 +8,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use quorate_consensus::{Configuration, Shape, VoterSet, WriteSeq};
+use quorate_consensus::{Configuration, WriteSeq};
 use quorate_types::{LogIndex, ReplicaId, Term};
 
 use super::{Verdict, Violation};
+use crate::reference::Quorum;
 
 /// A change of a log that is not durable yet.
 #[derive(Debug)]
@@ -142,7 +143,7 @@ impl Commits {
         };
         let lacking = std::iter::once(&by.incoming)
             .chain(&by.outgoing)
-            .find(|half| !is_quorum(half, has));
+            .find(|half| !Quorum::Commit.is_met_in(half, has));
         let Some(half) = lacking else { return Ok(()) };
         let holders: Vec<_> = half.voters.iter().filter(|voter| has(voter)).collect();
         Err(Violation {
@@ -156,29 +157,12 @@ impl Commits {
     }
 }
 
-/// Whether these holders are a commit quorum of the voters.
-fn is_quorum(voters: &VoterSet, holds: impl Fn(&ReplicaId) -> bool) -> bool {
-    let count = |all: &[&ReplicaId]| all.iter().filter(|voter| holds(voter)).count();
-    let all: Vec<&ReplicaId> = voters.voters.iter().collect();
-    match &voters.shape {
-        Shape::Majority => 2 * count(&all) > all.len(),
-        Shape::Flexible { commit, .. } => count(&all) >= usize::from(*commit),
-        Shape::Regions { labels } => {
-            let mut regions = BTreeMap::<&String, Vec<&ReplicaId>>::new();
-            for (voter, region) in labels {
-                regions.entry(region).or_default().push(voter);
-            }
-            let won = regions.values().filter(|all| 2 * count(all) > all.len());
-            2 * won.count() > regions.len()
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use quorate_consensus::VoterSet;
 
     fn set(ids: &[u64]) -> VoterSet {
         VoterSet::majority(ids.iter().copied().map(ReplicaId).collect::<BTreeSet<_>>())

@@ -4,7 +4,7 @@
 //! A request may be in the log more than once. Its outcome must be the same each time, and only the
 //! first one may have an effect.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_coord::{Envelope, Event, Outcome, Rejection, RequestKey};
 use quorate_replica::AppliedEntry;
@@ -15,6 +15,7 @@ use super::{Verdict, Violation};
 /// Where each request took effect, by trace id, which is derived from the request's key.
 #[derive(Debug, Default)]
 pub struct Once {
+    seen: BTreeSet<RequestKey>,
     effects: BTreeMap<TraceId, LogIndex>,
     outcomes: BTreeMap<RequestKey, (LogIndex, Outcome)>,
     /// Repeated requests of sessions in the log.
@@ -24,6 +25,11 @@ pub struct Once {
 }
 
 impl Once {
+    /// Notes a committed request. Returns whether it is in the log for the first time.
+    pub fn note_request(&mut self, request: RequestKey) -> bool {
+        is_unkeyed(&request) || self.seen.insert(request)
+    }
+
     /// Checks an entry when a server first applies it. `outcome` is that on the whole log.
     ///
     /// # Errors

@@ -4,7 +4,7 @@
 
 use quorate_coord::{Event, Group, Node, State, TenureOf};
 use quorate_replica::AppliedEntry;
-use quorate_types::{Cause, GroupKey, GroupSpec, Phase, SessionId};
+use quorate_types::{Cause, ClusterTime, FeatureLevel, GroupKey, GroupSpec, Phase, SessionId};
 
 use super::best_contender_leads::{eligible, surely_eligible};
 use super::{Verdict, Violation};
@@ -12,6 +12,9 @@ use super::{Verdict, Violation};
 /// Counts of what was checked.
 #[derive(Debug, Default)]
 pub struct Settled {
+    /// The latest end of a cool-down that began below feature level 3. Those levels may miss that a
+    /// contender of higher priority has cooled down, and their behaviour is frozen.
+    missable_until: ClusterTime,
     /// Groups that were checked after an entry.
     pub checked: u64,
     /// Failures of nodes that were checked.
@@ -48,7 +51,11 @@ impl Settled {
         for group in after.groups() {
             let earlier = before.group(&group.key.name);
             self.checked += 1;
-            if let Some(what) = undone(group, earlier, after) {
+            if before.feature_level() < FeatureLevel(3) {
+                let ends = group.cooldowns.iter().map(|it| it.until);
+                self.missable_until = ends.fold(self.missable_until, Ord::max);
+            }
+            if let Some(what) = undone(group, earlier, after, self.missable_until) {
                 return Err(violation(entry, &group.key, what));
             }
         }
@@ -113,7 +120,12 @@ fn has_room(node: &Node, state: &State) -> bool {
 }
 
 /// Describes what should have been done in a group.
-fn undone(group: &Group, earlier: Option<&Group>, state: &State) -> Option<&'static str> {
+fn undone(
+    group: &Group,
+    earlier: Option<&Group>,
+    state: &State,
+    missable_until: ClusterTime,
+) -> Option<&'static str> {
     let now = state.cluster_time();
     let tenure = group.tenure.as_ref();
     let holder = group.holder();
@@ -145,9 +157,14 @@ fn undone(group: &Group, earlier: Option<&Group>, state: &State) -> Option<&'sta
                 .contenders
                 .iter()
                 .filter(|(_, other)| led.is_some_and(|holder| other.priority > holder.priority));
-            let mut better = better.map(|(session, _)| session);
+            let mut better =
+                better.filter_map(|(session, _)| surely_eligible(state, group, *session));
             better
-                .any(|session| leaves(*session).is_some())
+                .any(|node| {
+                    group
+                        .cooldown(&node.spec.name)
+                        .is_none_or(|it| it.until > missable_until)
+                })
                 .then_some("is led by a contender of lower priority")
         }
         Phase::Polling | Phase::Preparing | Phase::Draining => {

@@ -47,10 +47,6 @@ impl Answers {
         let (Some(envelope), Some(outcome)) = (envelope, outcome) else {
             return Ok(());
         };
-        if before.dedup_lookup(&envelope.request).is_some() {
-            // Repeated requests are answered from memory (`exactly_once`).
-            return Ok(());
-        }
         match &envelope.command {
             Command::Kv { caller, op } => {
                 self.operations += 1;

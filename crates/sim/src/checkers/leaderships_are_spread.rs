@@ -60,9 +60,6 @@ impl Spread {
         let Some((envelope, Ok(reply))) = envelope.zip(outcome) else {
             return Ok(());
         };
-        if before.dedup_lookup(&envelope.request).is_some() {
-            return Ok(());
-        }
         let is_ordered = match (&envelope.command, reply) {
             (Command::Rebalance { moves_max, .. }, Reply::Moving { moves: 0, .. }) => {
                 *moves_max > 0

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use quorate_coord::{Command, Envelope, Event, RequestKey, TRANSITIONS, TenureOf};
 use quorate_replica::AppliedEntry;
-use quorate_types::{Cause, DirectiveSeq, GroupKey, Phase, SessionKey, TenureId};
+use quorate_types::{Cause, DirectiveSeq, GroupKey, Phase, SessionKey, ShardOrder, TenureId};
 
 use super::{Verdict, Violation};
 
@@ -154,6 +154,12 @@ fn initiated(
             Cause::Deleted,
             Command::DeleteGroup { group, .. } | Command::ShardMerged { shard: group, .. },
         ) => *group == tenure.key.group,
+        (
+            Cause::Deleted,
+            Command::SteerShards {
+                order: ShardOrder::Delete { set },
+            },
+        ) => tenure.key.group.as_str().starts_with(&format!("{set}/")),
         (
             Cause::Released
             | Cause::Closed

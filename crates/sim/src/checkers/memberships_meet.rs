@@ -5,6 +5,7 @@ use quorate_consensus::Configuration;
 use quorate_types::ReplicaId;
 
 use super::{Verdict, Violation};
+use crate::reference::Quorum;
 
 /// The committed configurations.
 #[derive(Debug, Default)]
@@ -101,8 +102,8 @@ fn apart(one: &Configuration, other: &Configuration) -> Option<Vec<ReplicaId>> {
         let has = |id| place(id).is_some_and(|at| set >> at & 1 == 1);
         let has_not = |id| place(id).is_some_and(|at| set >> at & 1 == 0);
         let by = |a: &Configuration, b: &Configuration| {
-            a.has_election_quorum(has)
-                && (b.has_election_quorum(has_not) || b.has_commit_quorum(has_not))
+            Quorum::Election.is_met(a, has)
+                && (Quorum::Election.is_met(b, has_not) || Quorum::Commit.is_met(b, has_not))
         };
         by(one, other) || by(other, one)
     };

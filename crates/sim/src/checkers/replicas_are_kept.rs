@@ -1,6 +1,8 @@
 //! A replica of a shard goes only while as many others as were asked for can lead, and all keys
 //! belong to one shard each (docs/shards.md).
 
+use std::collections::BTreeMap;
+
 use quorate_coord::{Replica, ReplicaPhase, Shard, State};
 use quorate_replica::AppliedEntry;
 use quorate_types::{GroupName, NodeName, SLOTS, Slots};
@@ -10,8 +12,19 @@ use super::{Verdict, Violation};
 /// What happened to replicas.
 #[derive(Debug, Default)]
 pub struct Replicas {
+    /// How many replicas each shard must keep: as many as it had at rest, up to the number asked for.
+    floors: BTreeMap<GroupName, usize>,
     /// Replicas with data that went.
     pub gone: u64,
+}
+
+/// The number of replicas that the operator asked for.
+pub(super) fn asked(state: &State, shard: &Shard) -> usize {
+    let (_, set) = state
+        .shard_sets()
+        .find(|(name, _)| **name == shard.set)
+        .expect("a shard has a set");
+    set.spec.replicas as usize
 }
 
 /// Whether a shard's node can lead it.
@@ -48,6 +61,26 @@ fn kept<'a>(state: &'a State, shard: &'a Shard) -> impl Iterator<Item = &'a Node
 }
 
 impl Replicas {
+    fn update_floors(&mut self, state: &State) {
+        self.floors.retain(|name, _| state.shard(name).is_some());
+        for (name, shard) in state.shards() {
+            let hosted = shard
+                .replicas
+                .iter()
+                .filter(|it| it.phase == ReplicaPhase::Hosted);
+            // A shard that merges moves to the other one's nodes, however few these are.
+            let target = shard
+                .merges_into
+                .as_ref()
+                .and_then(|into| state.shard(into));
+            let most = target
+                .map_or(usize::MAX, |it| it.replicas.len())
+                .min(asked(state, shard));
+            let floor = self.floors.entry(name.clone()).or_insert(1);
+            *floor = hosted.count().max(*floor).min(most);
+        }
+    }
+
     /// An entry was committed, after which the state is this.
     ///
     /// # Errors
@@ -60,6 +93,7 @@ impl Replicas {
                 what: format!("after entry {}: {what}", entry.index),
             })
         };
+        self.update_floors(state);
         if before.shards_changed_at() == state.shards_changed_at() {
             return Ok(());
         }
@@ -81,7 +115,7 @@ impl Replicas {
             let gone = kept(before, old).filter(|node| !is_left(node)).count() as u64;
             let leaders = kept(state, new).filter(|node| can_lead(state, name, node));
             let left = leaders.count();
-            if gone > 0 && left < state.replicas_needed(new) {
+            if gone > 0 && left < self.floors[name] {
                 return broken(format!("{name} has {left} replicas left: {new:?}"));
             }
             self.gone += gone;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use quorate_coord::{AccessChange, Command, Envelope, Outcome, Rejection, RequestKey, State};
 use quorate_replica::AppliedEntry;
-use quorate_types::{AccessRole, SessionKey};
+use quorate_types::{AccessRole, SessionKey, ShardOrder};
 
 use super::{Verdict, Violation};
 
@@ -34,10 +34,9 @@ impl Roles {
         outcome: &Outcome,
         before: &State,
     ) -> Verdict {
-        let is_repeated = before.dedup_lookup(&envelope.request).is_some();
         // Who may decide about others' changes is checked in `approvals_are_needed`.
         let is_decision = matches!(envelope.command, Command::Decide { .. });
-        if is_repeated || is_decision || envelope.request == RequestKey::Internal {
+        if is_decision || envelope.request == RequestKey::Internal {
             return Ok(());
         }
         let is_refused = matches!(outcome, Err(Rejection::Denied { .. }));
@@ -116,10 +115,17 @@ impl Roles {
             | Command::Withdraw { session, .. }
             | Command::Report { session, .. }
             | Command::ReportFaulty { session, .. }
-            | Command::WithdrawReport { session, .. } => owns(*session),
+            | Command::WithdrawReport { session, .. }
+            | Command::OfferSteps { session, .. }
+            | Command::ReportStep { session, .. }
+            | Command::ShardMerged { session, .. } => owns(*session),
             Command::HostShards { session, set, .. } => {
                 owns(*session) && self.has(caller, AccessRole::Node, &[&format!("{set}/")])
             }
+            Command::CreateShards { set, .. }
+            | Command::SteerShards {
+                order: ShardOrder::Delete { set },
+            } => operates(&[set.as_str()]),
             Command::CreateGroups { groups } => {
                 let groups: Vec<_> = groups.iter().map(|(name, _)| name.as_str()).collect();
                 operates(&groups)
@@ -129,7 +135,11 @@ impl Roles {
             | Command::Transfer { group, .. }
             | Command::AbortTransfer { group } => operates(&[group.as_str()]),
             Command::Rebalance { prefix, .. } => operates(&[prefix]),
-            Command::RevokeSession { .. } | Command::AdmitNode { .. } => operates(&[""]),
+            Command::RevokeSession { .. }
+            | Command::AdmitNode { .. }
+            | Command::SteerShards { .. }
+            | Command::StartOperation { .. }
+            | Command::SteerOperation { .. } => operates(&[""]),
             Command::Access { .. } => self.has(caller, AccessRole::Admin, &[]),
             _ => true,
         }

@@ -342,7 +342,7 @@ impl Ends {
     /// The latest end of a silent session, regardless of leaders.
     fn latest_end(&self, life: &Life) -> Moment {
         let since = life.queued.max(life.opened).max(self.troubled);
-        let ttl = self.drift.stretch(self.drift.stretch(life.ttl));
+        let ttl = stretch(self.drift, stretch(self.drift, life.ttl));
         since + ttl + life.ttl / 2 + LATE_MAX + self.election
     }
 
@@ -367,7 +367,7 @@ impl Ends {
         let Some(leader) = self.leaders.get(term) else {
             return Ok(());
         };
-        let earliest = leader.elected + self.drift.shrink(grace(life.ttl));
+        let earliest = leader.elected + shrink(self.drift, grace(life.ttl));
         if *at < earliest {
             return Err(violation(format!(
                 "the leader of {term:?}, elected at {:?}, ended {session:?} at {at:?} already; it should have listened until {earliest:?}",
@@ -387,7 +387,7 @@ fn due(
     drift: DriftBound,
 ) -> Moment {
     // Stretched once by the leader's rule, and once because its clock may be slow.
-    let ttl = drift.stretch(drift.stretch(life.ttl));
+    let ttl = stretch(drift, stretch(drift, life.ttl));
     if let Some(revoked) = life.revoked {
         return revoked.max(serving) + ttl;
     }
@@ -408,8 +408,8 @@ fn due(
         // A keep-alive after the mark removes it, as soon as that is committed.
         let known = *marked - life.ttl.saturating_sub(left);
         if since <= known.max(leader.elected) {
-            let left = drift.stretch(drift.stretch(left));
-            let listened = leader.elected + drift.stretch(grace(life.ttl));
+            let left = stretch(drift, stretch(drift, left));
+            let listened = leader.elected + stretch(drift, grace(life.ttl));
             due = due.min((*marked + left).max(listened));
         }
     }
@@ -418,7 +418,20 @@ fn due(
         return due;
     }
     // The leader heard nobody between a stall and its first moment of serving.
-    due.max(stalled_at.max(serving) + drift.stretch(grace(life.ttl)))
+    due.max(stalled_at.max(serving) + stretch(drift, grace(life.ttl)))
+}
+
+fn stretch(drift: DriftBound, time: Duration) -> Duration {
+    time + error_max(drift, time)
+}
+
+fn shrink(drift: DriftBound, time: Duration) -> Duration {
+    time.saturating_sub(error_max(drift, time))
+}
+
+/// How far two clocks may drift apart in this time, rounded up.
+fn error_max(drift: DriftBound, time: Duration) -> Duration {
+    (time * drift.ppm + Duration::from_nanos(999_999)) / 1_000_000
 }
 
 fn violation(what: String) -> Violation {

@@ -3,11 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_coord::{Command, Envelope, Outcome, RequestKey, State, Step, StepPhase};
+use quorate_coord::{
+    Command, Envelope, Operation, Outcome, ReplicaPhase, RequestKey, Shard, State, Step, StepPhase,
+};
 use quorate_replica::AppliedEntry;
 use quorate_types::NodeAdmission::Open;
 use quorate_types::{FencingToken, NodeName, OperationNumber, StepCondition, StepResult};
 
+use super::replicas_are_kept::asked;
 use super::{Verdict, Violation};
 
 /// How often one entry may order a step: its agent or leader can change meanwhile.
@@ -34,12 +37,19 @@ fn taken_anyway<'a>(before: &State, state: &'a State) -> BTreeSet<&'a NodeName> 
         .collect()
 }
 
+/// The nodes whose replicas are not on their way out.
+fn staying(shard: &Shard) -> impl Iterator<Item = &NodeName> {
+    let leaves = |phase| matches!(phase, ReplicaPhase::Surplus | ReplicaPhase::Leaving);
+    let replicas = shard.replicas.iter().filter(move |it| !leaves(it.phase));
+    replicas.map(|replica| &replica.node)
+}
+
 /// A shard that a step leaves without most of its replicas, when its node goes down. The nodes in
 /// `excused` count as open: another step took them in the same entry, after this one had begun.
 fn thinned(state: &State, down: &NodeName, excused: &BTreeSet<&NodeName>) -> Option<String> {
     let mut shards = state
         .shards()
-        .filter(|(_, it)| it.wanted().any(|on| on == down));
+        .filter(|(_, it)| staying(it).any(|on| on == down));
     let thinned = shards.find(|(name, shard)| {
         let group = state.group(name).expect("a shard is a group");
         let stands = |name: &NodeName| {
@@ -52,11 +62,56 @@ fn thinned(state: &State, down: &NodeName, excused: &BTreeSet<&NodeName>) -> Opt
         };
         let nodes = shard.replicas.iter().map(|replica| &replica.node);
         let others = nodes.filter(|node| *node != down && is_open(node) && stands(node));
-        let replicas = state.replicas_needed(shard);
+        let replicas = staying(shard).count().min(asked(state, shard));
         // A node that cannot lead the shard yet is no loss to it.
         replicas > 2 && stands(down) && others.count() * 2 <= replicas
     });
     thinned.map(|(name, shard)| format!("{name} ({shard:?})"))
+}
+
+/// How an entry advanced an operation out of turn, if it did.
+fn out_of_turn(
+    before: &State,
+    state: &State,
+    number: OperationNumber,
+    operation: &Operation,
+) -> Option<String> {
+    use StepPhase::{Done, Skipped, Undone};
+    let (_, old) = before
+        .operations()
+        .find(|(old, it)| *old == number && !it.is_over)?;
+    let steps = || operation.steps.iter().zip(operation.planned());
+    let open = steps().find(|(step, _)| !matches!(step.phase, Done | Skipped | Undone));
+    let open_stage = open.map(|(_, (stage, _))| stage);
+    if operation.is_over && open_stage.is_some() {
+        return Some(format!("operation {number} ended with open steps"));
+    }
+    steps()
+        .enumerate()
+        .find_map(|(at, (step, (stage, planned)))| {
+            let began = began(before, number, at, step);
+            let is_ordered = step.attempt > old.steps[at].attempt;
+            let drains = planned.after == StepCondition::Drained && !operation.undoes;
+            let why = if began && old.paused.is_some() && operation.paused.is_some() {
+                "began during a pause"
+            } else if began && !operation.undoes && open_stage != Some(stage) {
+                "began before its stage"
+            } else if is_ordered && drains && keeps_tenure(before, state, step.node.as_ref()?) {
+                "was ordered while its node leads"
+            } else {
+                return None;
+            };
+            Some(format!("step {at} of {number} {why}"))
+        })
+}
+
+/// Whether a node held one tenure throughout an entry.
+fn keeps_tenure(before: &State, state: &State, node: &NodeName) -> bool {
+    state.groups().any(|group| {
+        let holder = group.tenure.as_ref().and_then(|it| it.node.as_ref());
+        let old = before.group(&group.key.name);
+        holder == Some(node) && old.is_some_and(|old| old.tenure_key() == group.tenure_key())
+    })
 }
 
 /// The orders that agents got.
@@ -120,6 +175,9 @@ impl Steps {
         let excused = taken_anyway(before, state);
         let mut busy: BTreeSet<&NodeName> = BTreeSet::new();
         for (number, operation) in state.operations() {
+            if let Some(what) = out_of_turn(before, state, number, operation) {
+                return broken(what);
+            }
             let mut nodes = BTreeSet::new();
             let steps = operation.steps.iter().zip(operation.plan.steps());
             for (at, (step, planned)) in steps.enumerate() {
@@ -160,10 +218,15 @@ impl Steps {
                     }
                     nodes.insert(node);
                 }
+                let known = self.orders.get(&(number, at)).copied();
+                if step.phase == StepPhase::Done
+                    && known.is_none_or(|(.., is_reported)| !is_reported)
+                {
+                    return broken(format!("step {at} of {number} is done without a report"));
+                }
                 let StepPhase::Ordered { token, .. } = step.phase else {
                     continue;
                 };
-                let known = self.orders.get(&(number, at)).copied();
                 if known.is_none_or(|(attempt, ..)| attempt != step.attempt) {
                     if known
                         .is_some_and(|(attempt, last, _)| attempt > step.attempt || last >= token)

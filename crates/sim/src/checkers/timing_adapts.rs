@@ -10,6 +10,7 @@ use quorate_types::ReplicaId;
 
 use super::{Verdict, Violation};
 use crate::clock::Moment;
+use crate::reference::Quorum;
 
 /// The minimum time between reductions of a timeout.
 const LOWER_EVERY: Duration = Duration::from_millis(500);
@@ -160,8 +161,8 @@ impl Timing {
                 .get(&id)
                 .is_some_and(|of| of.estimate.samples > 0)
         };
-        let has_measured = current.has_commit_quorum(|id| id == leader || measured(id))
-            && !current.has_commit_quorum(|id| id == leader);
+        let has_measured = Quorum::Commit.is_met(current, |id| id == leader || measured(id))
+            && !Quorum::Commit.is_met(current, |id| id == leader);
         let own = pace.voters.get(&leader);
         match own.map(|voter| voter.estimate.peak) {
             Some(peak) if has_measured && peak < round_trip => violated(format!(

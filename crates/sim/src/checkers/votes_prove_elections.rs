@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use quorate_consensus::{Body, Configuration, Entry};
-use quorate_coord::{Command, Election, Envelope};
-use quorate_keys::PublicKey;
-use quorate_types::{ReplicaId, Term};
+use quorate_coord::{Command, Envelope};
+use quorate_keys::{PublicKey, Vote};
+use quorate_types::ReplicaId;
 
 use super::{Verdict, Violation};
+use crate::reference::Quorum;
 
 /// Elections whose votes were checked.
 #[derive(Debug, Default)]
@@ -51,13 +52,17 @@ impl Votes {
             };
         };
         self.checked += 1;
-        let election = Election {
-            term: Term(first.term.0),
-            leader: *named,
-            votes: votes.clone(),
-        };
-        let genuine: Vec<_> = election.verified(keys).collect();
-        if *named == leader && by.has_election_quorum(|id| genuine.contains(&id)) {
+        let signed = votes.iter().filter(|(voter, signature)| {
+            let vote = Vote {
+                term: first.term,
+                voter: *voter,
+                candidate: leader,
+            };
+            keys.get(voter)
+                .is_some_and(|key| vote.is_signed(key, signature))
+        });
+        let genuine: Vec<_> = signed.map(|(voter, _)| *voter).collect();
+        if *named == leader && Quorum::Election.is_met(by, |id| genuine.contains(&id)) {
             return Ok(());
         }
         Err(broken(format!(
@@ -75,6 +80,7 @@ mod tests {
     use quorate_types::{ClusterTime, ContractVersion, LogIndex, Principal, TraceId, WallTime};
 
     use super::*;
+    use quorate_types::Term;
 
     #[test]
     fn an_election_without_a_quorum_of_genuine_votes_is_reported() {

@@ -5,6 +5,13 @@ use super::*;
 impl World {
     /// Answers a directive.
     pub(super) fn react(&mut self, node: usize, tenure: &TenureId, reaction: Reaction) {
+        self.queue_report(node, tenure, reaction);
+        self.on_lease_changed(node);
+        self.next_request(node);
+    }
+
+    pub(super) fn queue_report(&mut self, node: usize, tenure: &TenureId, reaction: Reaction) {
+        let has_work = !self.is_batched(tenure);
         let this = &mut self.nodes[node];
         let Some(session) = this.session.filter(|_| !this.closing) else {
             return;
@@ -12,7 +19,7 @@ impl World {
         if !this.lease.tenures().any(|(held, _)| held == tenure) {
             return;
         }
-        if reaction == Reaction::Release && !self.work_is_settled(node, tenure) {
+        if reaction == Reaction::Release && has_work && !self.work_is_settled(node, tenure) {
             // It may only release without work in flight. Check again once its writes are answered.
             let wait = Duration::from_millis(self.random.u64(5..60));
             let (life, at) = (self.nodes[node].life, self.now + wait);
@@ -57,8 +64,6 @@ impl World {
             session,
             reports: vec![(key, report)],
         });
-        self.on_lease_changed(node);
-        self.next_request(node);
     }
 
     pub(crate) fn on_down(&mut self, node: usize, life: u32, stream: u64, message: Box<Down>) {
@@ -194,7 +199,16 @@ impl World {
             LeaseEvent::SessionLost { .. } => self.nodes[node].work.clear(),
             _ => {}
         }
-        let mut rolls = |chance: u32| !calm && chance > 0 && self.random.u32(..100) < chance;
+        let is_batched = match &event {
+            LeaseEvent::Poll { tenure, .. }
+            | LeaseEvent::Elected { tenure, .. }
+            | LeaseEvent::CatchUp { tenure }
+            | LeaseEvent::Draining { tenure, .. }
+            | LeaseEvent::Revoked { tenure } => self.is_batched(tenure),
+            _ => false,
+        };
+        let mut rolls =
+            |chance: u32| !calm && !is_batched && chance > 0 && self.random.u32(..100) < chance;
         let (tenure, reaction) = match event {
             LeaseEvent::Poll { tenure, .. } if !rolls(habits.ignore) => (tenure, Reaction::Polled),
             LeaseEvent::Elected { tenure, .. } if rolls(habits.fail) => (tenure, Reaction::Failed),
@@ -226,16 +240,19 @@ impl World {
         let most = u64::try_from(most.as_micros()).expect("short").max(1);
         let wait = Duration::from_micros(self.random.u64(0..most));
         let (life, at): (u32, Moment) = (self.nodes[node].life, now + wait);
-        self.at(
-            at,
-            Event::Node {
-                node,
-                life,
-                timer: Timer::React {
-                    tenure: Box::new(tenure),
-                    reaction,
-                },
-            },
-        );
+        let timer = if is_batched {
+            let batch = &mut self.nodes[node].batch;
+            batch.push((tenure, reaction));
+            if batch.len() > 1 {
+                return;
+            }
+            Timer::Batch
+        } else {
+            Timer::React {
+                tenure: Box::new(tenure),
+                reaction,
+            }
+        };
+        self.at(at, Event::Node { node, life, timer });
     }
 }

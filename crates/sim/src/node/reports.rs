@@ -18,7 +18,7 @@ impl World {
         if !suspects_first && self.random.u8(..12) > 0 {
             return;
         }
-        let group = self.random.usize(..self.groups.len());
+        let group = self.draw_group();
         let this = &self.nodes[node];
         let Some(session) = this.session else { return };
         let Some(running) = &self.servers[this.server].running else {

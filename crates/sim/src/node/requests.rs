@@ -5,27 +5,27 @@ use super::*;
 impl World {
     /// Stands in all groups. Those that do not exist yet are refused one by one.
     pub(super) fn stand(&mut self, node: usize) {
-        let Some(session) = self.nodes[node].session else {
-            return;
-        };
-        let names = self.groups.clone();
-        let groups = names
-            .into_iter()
-            .enumerate()
-            .map(|(at, name)| {
-                let priority = *self.nodes[node].priorities.entry(at).or_insert(0);
-                (
-                    name,
-                    ContenderSpec {
-                        priority,
-                        ..ContenderSpec::default()
-                    },
-                )
+        self.stand_in(node, 0..self.groups.len());
+    }
+
+    /// Stands in these groups, except for shards that the node has not loaded.
+    pub(super) fn stand_in(&mut self, node: usize, groups: std::ops::Range<usize>) {
+        let this = &self.nodes[node];
+        let groups: Vec<_> = groups
+            .filter(|at| self.may_contend(node, *at))
+            .map(|at| {
+                let spec = ContenderSpec {
+                    priority: this.priorities.get(&at).copied().unwrap_or(0),
+                    ..ContenderSpec::default()
+                };
+                (self.groups[at].clone(), spec)
             })
             .collect();
-        self.nodes[node]
-            .wants
-            .push_back(Command::Contend { session, groups });
+        if let Some(session) = this.session.filter(|_| !groups.is_empty()) {
+            self.nodes[node]
+                .wants
+                .push_back(Command::Contend { session, groups });
+        }
     }
 
     pub(super) fn open(&mut self, node: usize) {
@@ -128,6 +128,8 @@ impl World {
         this.lease.session_gone();
         this.lease.poll(Time::ZERO);
         this.work.clear();
+        this.batch.clear();
+        this.host.forget_session();
         this.closing = false;
         this.wants.clear();
         this.outstanding = None;
@@ -192,6 +194,7 @@ impl World {
             }
             // The old session must end first. The next beat asks again.
             (Command::OpenSession { .. }, _) => {}
+            (Command::HostShards { .. }, Ok(_)) => self.on_hosting(node),
             (Command::CloseSession { .. }, _) => self.forget_session(node),
             (_, Err(Rejection::UnknownSession { .. })) => self.forget_session(node),
             (_, Err(rejection @ Rejection::RequestOutOfOrder { .. })) => {

@@ -1,0 +1,99 @@
+//! What agents and an operator do after the faults, so that moves and operations can end.
+//!
+//! The operator only removes obstacles that it can name. It never nudges work that merely stands
+//! still, since that would hide a planner that has stopped.
+
+use std::time::Duration;
+
+use quorate_coord::{Command, Operation, State, StepPhase};
+use quorate_types::{
+    NodeAdmission, NodeName, OperationOrder, ShardOrder, StepCondition, StepPlace, StepResult,
+};
+
+use crate::checkers::best_contender_leads::surely_eligible;
+use crate::world::World;
+
+/// How long obstacles get to go away by themselves.
+const GRACE: Duration = Duration::from_secs(5);
+
+impl World {
+    pub(super) fn cleanup_command(&mut self, caller: usize) -> Option<Command> {
+        // Several callers would send each command several times.
+        if caller + 1 < self.callers.len() || self.setup.shards == 0 && !self.setup.operates {
+            return None;
+        }
+        let state = self.checkers.full.state().clone();
+        if let Some((node, _)) = state.shard_hosts().find(|(_, host)| host.is_drained) {
+            let order = ShardOrder::Fill { node: node.clone() };
+            return Some(Command::SteerShards { order });
+        }
+        if state.operations().all(|(_, it)| it.is_over) {
+            let closed = state
+                .nodes()
+                .find(|it| it.admission != NodeAdmission::Open)?;
+            return Some(Command::AdmitNode {
+                node: closed.spec.name.clone(),
+                admission: NodeAdmission::Open,
+            });
+        }
+        let mut agents = state
+            .agents()
+            .filter_map(|(_, it)| state.session(it.session));
+        if let Some(revoked) = agents.find(|session| session.revoked) {
+            return Some(Command::CloseSession {
+                session: revoked.key,
+            });
+        }
+        let lacks_agent = |name| state.agents().all(|(node, _)| node != name);
+        if let Some(node) = self.nodes.iter().position(|it| lacks_agent(&it.spec.name)) {
+            return Some(self.start_agent(node));
+        }
+        self.report_step(StepResult::Done).or_else(|| {
+            let mut running = state.operations().filter(|(_, it)| !it.is_over);
+            running.find_map(|(operation, found)| {
+                let has_failed = found.steps.iter().any(|it| it.phase == StepPhase::Failed);
+                let order = if has_failed || found.paused.is_some() {
+                    OperationOrder::Retry
+                } else {
+                    unblock(&state, found).filter(|_| self.is_calm_for(GRACE))?
+                };
+                Some(Command::SteerOperation { operation, order })
+            })
+        })
+    }
+}
+
+/// The way out for an operation with a step that may rightly wait for ever.
+fn unblock(state: &State, operation: &Operation) -> Option<OperationOrder> {
+    let mut steps = (0..).zip(operation.steps.iter().zip(operation.plan.steps()));
+    steps.find_map(|(at, (step, planned))| match (&planned.on, step.phase) {
+        (StepPlace::Leader(group), StepPhase::Waiting) => {
+            let holder = state.group(group).and_then(|it| it.holder());
+            holder.is_none().then_some(OperationOrder::Skip(at))
+        }
+        _ if operation.undoes || planned.after == StepCondition::Nothing => None,
+        (StepPlace::Node(node), StepPhase::Waiting) if !operation.plan.limits.may_strand => {
+            may_be_needed(state, node).then_some(OperationOrder::Abort)
+        }
+        (StepPlace::Node(node), StepPhase::Clearing) => {
+            (state.node(node)?.load.tenures > 0).then_some(OperationOrder::Abort)
+        }
+        _ => None,
+    })
+}
+
+/// Whether one of the node's groups may have too few other contenders.
+fn may_be_needed(state: &State, node: &NodeName) -> bool {
+    let Some(session) = state.node(node).and_then(|node| node.session) else {
+        return false;
+    };
+    let mut groups = state
+        .groups()
+        .filter(|it| it.contenders.contains_key(&session));
+    groups.any(|group| {
+        let others = group.contenders.keys().filter(|other| **other != session);
+        let able = others.filter_map(|other| surely_eligible(state, group, *other));
+        // A shard has up to three replicas here, and keeps a majority.
+        able.count() < 1 + usize::from(state.shard(&group.key.name).is_some())
+    })
+}
