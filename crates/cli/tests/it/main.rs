@@ -34,6 +34,7 @@ mod op_killed;
 mod proof;
 mod queues;
 mod recover;
+mod released;
 mod servers;
 mod shard_hosts;
 mod shards;
