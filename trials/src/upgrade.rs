@@ -1,11 +1,15 @@
 //! `cargo xtask upgrade`: upgrades a released cluster to this program and back, under load.
 //!
-//! Fails if writes pause too long or anything is lost. Servers are real processes on loopback,
-//! stopped with SIGTERM as operators do.
+//! Fails if writes pause too long, states differ or anything is lost. Servers are real processes on
+//! loopback, stopped with SIGTERM as operators do. If the release has them, access control and the
+//! audit log are on, shards move, and an operation runs throughout.
 
+mod access;
 mod clients;
+mod operation;
 mod options;
 mod servers;
+mod shards;
 
 pub(crate) use options::Options;
 
@@ -18,12 +22,16 @@ use tokio::time::sleep;
 
 use crate::nettest::load::{Asker, Load, Pace};
 use clients::Clients;
+use operation::Operation;
 use servers::Servers;
+use shards::Shards;
 
 /// The longest allowed time without an acknowledged write.
 const GAP_MAX: Duration = Duration::from_millis(250);
 /// How long servers may take to agree on a leader or a feature level.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
+/// How long other waits may take. Servers that miss a comparison of states repeat it in a minute.
+const WAIT_MAX: Duration = Duration::from_secs(150);
 /// How long the cluster runs after each exchange of a server.
 const MIXED: Duration = Duration::from_secs(3);
 /// Timeouts begin as for distant servers, and adapt to what is measured.
@@ -80,22 +88,37 @@ struct Bench {
     asker: Asker,
     load: Load,
     clients: Clients,
+    /// `None` for a release of feature level 1.
+    service: Option<(Shards, Operation)>,
     steps: Vec<(String, Duration)>,
 }
 
 impl Bench {
     async fn start(programs: Programs) -> anyhow::Result<Self> {
         let pace = Pace::of(0);
-        let servers = Servers::start(programs)?;
+        let mut servers = Servers::start(programs)?;
         let asker = Asker::new(servers.addresses(), pace);
         settle(&asker).await?;
+        servers.held_level = feature_level(&servers, "possible")?;
+        expect_level(&servers, servers.held_level).await?;
+        let has_service = servers.held_level >= 2;
+        if has_service {
+            access::enable(&mut servers).await?;
+        }
         let clients = Clients::start(&servers).await?;
+        let mut service = None;
+        if has_service {
+            let shards = Shards::start(&servers).await?;
+            let operation = Operation::start(&servers, &shards).await?;
+            service = Some((shards, operation));
+        }
         let load = Load::start(servers.addresses(), pace);
         Ok(Self {
             servers,
             asker,
             load,
             clients,
+            service,
             steps: Vec::new(),
         })
     }
@@ -109,11 +132,16 @@ impl Bench {
             }
         }
         self.cross_snapshots().await?;
-        self.expect_level(1).await?;
-        for at in 0..3 {
-            self.exchange(at, Release::This { is_held: false }).await?;
+        self.raise_level().await?;
+        if let Some((shards, operation)) = &mut self.service {
+            operation.finish().await?;
+            shards.finish().await?;
         }
-        self.expect_level(2).await?;
+        // Restarts from data of the new level, and compares the states that it led to.
+        self.exchange(0, Release::This { is_held: false }).await?;
+        if self.service.is_some() {
+            access::verify_audit_log(&self.servers).await?;
+        }
         // Check sessions before a refused server takes CPU time.
         let lost_sessions = self.clients.lost(&self.servers).await?;
         let (lost, written) = self.load.finish().await?;
@@ -148,11 +176,30 @@ impl Bench {
             bench.servers.stop(at).await?;
             bench.servers.start_one(at, to)?;
             settle(&bench.asker).await?;
+            bench.compare_states(at).await?;
+            if bench.service.is_some() {
+                access::check(&bench.servers)?;
+            }
             sleep(MIXED).await;
             anyhow::Ok(())
         })
         .await
         .with_context(|| what.clone())
+    }
+
+    /// Has a server lead that was just started: it begins with a comparison of all states.
+    async fn compare_states(&self, started: usize) -> anyhow::Result<()> {
+        let leader = self.asker.leader().await?;
+        if leader != started {
+            self.asker.transfer(leader, started).await?;
+        }
+        let agreed = async || {
+            self.servers
+                .metric(started, "quorate_state_agreed_index")
+                .await
+        };
+        until("states are compared", async || Ok(agreed().await? > 0)).await?;
+        self.servers.states_agree(agreed().await?).await
     }
 
     /// Makes a server of each release catch up from a snapshot of the other release's leader.
@@ -184,20 +231,25 @@ impl Bench {
         Ok(())
     }
 
-    async fn expect_level(&self, expected: u64) -> anyhow::Result<()> {
-        let begun = Instant::now();
-        loop {
-            let status = self.servers.status()?;
-            let level = &status["feature_level"];
-            if level["in_force"] == expected {
-                println!("feature level {expected} is in force");
-                return Ok(());
-            }
-            if begun.elapsed() > SETTLE_MAX {
-                bail!("feature level {expected} is not in force: {level}");
-            }
-            sleep(Duration::from_millis(100)).await;
+    /// Lets the feature level rise, with a move and the operation under way.
+    async fn raise_level(&mut self) -> anyhow::Result<()> {
+        let free = Release::This { is_held: false };
+        self.exchange(0, free).await?;
+        self.exchange(1, free).await?;
+        expect_level(&self.servers, self.servers.held_level).await?;
+        let level = feature_level(&self.servers, "possible")?;
+        if level <= self.servers.held_level {
+            bail!("this program has no feature level above the release's {level}");
         }
+        if let Some((shards, _)) = &self.service {
+            shards.pause_loads().await?;
+        }
+        self.exchange(2, free).await?;
+        expect_level(&self.servers, level).await?;
+        if let Some((shards, _)) = &self.service {
+            shards.resume_loads();
+        }
+        Ok(())
     }
 
     /// Checks that the released program refuses the upgraded data, and says why.
@@ -205,7 +257,7 @@ impl Bench {
         self.servers.stop(2).await?;
         self.servers.start_one(2, Release::Released)?;
         let says = self.servers.says_last(2, SETTLE_MAX).await?;
-        println!("the released program on the data of feature level 2: {says}");
+        println!("the released program on the upgraded data: {says}");
         if !says.contains("upgrade this server") {
             bail!("a refused server does not say what to do");
         }
@@ -246,4 +298,38 @@ async fn settle(asker: &Asker) -> anyhow::Result<()> {
             Err(_) => sleep(Duration::from_millis(20)).await,
         }
     }
+}
+
+/// A field of the feature level in `quorate status`.
+fn feature_level(servers: &Servers, field: &str) -> anyhow::Result<u64> {
+    let level = servers.status()?["feature_level"][field].as_u64();
+    level.context("read the feature level")
+}
+
+async fn expect_level(servers: &Servers, level: u64) -> anyhow::Result<()> {
+    let what = format!("feature level {level} is in force");
+    until(&what, async || {
+        Ok(feature_level(servers, "in_force")? == level)
+    })
+    .await?;
+    println!("{what}");
+    Ok(())
+}
+
+/// Polls until a condition holds.
+async fn until(
+    what: &str,
+    mut holds: impl AsyncFnMut() -> anyhow::Result<bool>,
+) -> anyhow::Result<()> {
+    let begun = Instant::now();
+    while !holds()
+        .await
+        .with_context(|| format!("wait until {what}"))?
+    {
+        if begun.elapsed() > WAIT_MAX {
+            bail!("wait until {what}: not after {WAIT_MAX:?}");
+        }
+        sleep(Duration::from_millis(100)).await;
+    }
+    Ok(())
 }

@@ -6,13 +6,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use quorate_wire::etcd::etcdserverpb as pb;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::{Channel, Endpoint};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -85,6 +86,35 @@ pub(crate) fn channel(address: &str) -> Channel {
         .connect_timeout(CONNECT_TIMEOUT)
         .tcp_nodelay(true)
         .connect_lazy()
+}
+
+/// The token of the user as whom this process makes all calls, once it has logged in.
+static TOKEN: OnceLock<AsciiMetadataValue> = OnceLock::new();
+
+/// Logs in for all later calls, and returns the token.
+pub(crate) async fn log_in(address: &str, name: &str, password: &str) -> anyhow::Result<String> {
+    let request = pb::AuthenticateRequest {
+        name: name.to_owned(),
+        password: password.to_owned(),
+    };
+    let mut client = pb::auth_client::AuthClient::new(channel(address));
+    let token = client
+        .authenticate(request)
+        .await
+        .context("log in")?
+        .into_inner()
+        .token;
+    TOKEN.set(token.parse()?).expect("a trial logs in once");
+    Ok(token)
+}
+
+/// A request with the token, if this process has logged in.
+pub(crate) fn as_user<T>(message: T) -> tonic::Request<T> {
+    let mut request = tonic::Request::new(message);
+    if let Some(token) = TOKEN.get() {
+        request.metadata_mut().insert("token", token.clone());
+    }
+    request
 }
 
 impl Load {
@@ -174,7 +204,7 @@ impl Load {
             };
             let mut client = pb::kv_client::KvClient::new(self.shared.channels[at].clone())
                 .max_decoding_message_size(64 << 20);
-            match timeout(Duration::from_secs(5), client.range(request)).await {
+            match timeout(Duration::from_secs(5), client.range(as_user(request))).await {
                 Ok(Ok(page)) => return Ok(page.into_inner()),
                 Ok(Err(error)) => refused = error.to_string(),
                 Err(_) => refused = "no answer".to_owned(),
@@ -266,7 +296,7 @@ async fn put(channel: &Channel, key: Vec<u8>, patience: Duration) -> Result<(), 
         ..Default::default()
     };
     let mut client = pb::kv_client::KvClient::new(channel.clone());
-    match timeout(patience, client.put(request)).await {
+    match timeout(patience, client.put(as_user(request))).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(status)) => Err(format!("{:?}: {}", status.code(), status.message())),
         Err(_) => Err("no answer in time".to_owned()),
@@ -338,7 +368,7 @@ impl Asker {
 
     async fn said(&self, at: usize) -> Result<Said, String> {
         let mut client = pb::maintenance_client::MaintenanceClient::new(self.channels[at].clone());
-        let asked = client.status(pb::StatusRequest {});
+        let asked = client.status(as_user(pb::StatusRequest {}));
         match timeout(self.patience.max(Duration::from_secs(1)), asked).await {
             Ok(Ok(answer)) => {
                 let answer = answer.into_inner();
@@ -437,7 +467,7 @@ impl Asker {
         };
         let mut client =
             pb::maintenance_client::MaintenanceClient::new(self.channels[from].clone());
-        let moved = client.move_leader(pb::MoveLeaderRequest { target_id });
+        let moved = client.move_leader(as_user(pb::MoveLeaderRequest { target_id }));
         timeout(Duration::from_secs(10), moved)
             .await
             .context("wait for the transfer")?

@@ -15,7 +15,7 @@ use tonic::transport::Channel;
 
 use super::servers::Servers;
 use super::{Release, SETTLE_MAX};
-use crate::nettest::load::channel;
+use crate::nettest::load::{as_user, channel};
 
 /// Nodes per release, and the groups in which all of them contend.
 const NODES: usize = 2;
@@ -121,7 +121,7 @@ fn sessions(servers: &Servers) -> anyhow::Result<BTreeMap<String, String>> {
 }
 
 fn all_led(servers: &Servers) -> anyhow::Result<bool> {
-    let groups = servers.ask(&["group", "list"])?;
+    let groups = servers.ask(&["group", "list", "upgrade/"])?;
     let groups = groups.as_array().context("a list of groups")?;
     let is_led = |group: &serde_json::Value| !group["state"]["node"].is_null();
     Ok(groups.len() == GROUPS && groups.iter().all(is_led))
@@ -135,14 +135,16 @@ async fn hold(id: i64, servers: Vec<Channel>, is_over: Arc<AtomicBool>) -> Resul
     let grant = pb::LeaseGrantRequest { ttl: TTL_S, id };
     let mut lease = pb::lease_client::LeaseClient::new(next());
     lease
-        .lease_grant(grant)
+        .lease_grant(as_user(grant))
         .await
         .map_err(|why| format!("lease {id} is not granted: {why}"))?;
     while !is_over.load(Ordering::Relaxed) {
         let request = pb::LeaseKeepAliveRequest { id };
         let mut lease = pb::lease_client::LeaseClient::new(next());
         let answered = timeout(PATIENCE, async {
-            let answers = lease.lease_keep_alive(tokio_stream::once(request)).await;
+            let answers = lease
+                .lease_keep_alive(as_user(tokio_stream::once(request)))
+                .await;
             answers.ok()?.into_inner().message().await.ok()?
         });
         match answered.await {

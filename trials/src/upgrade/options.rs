@@ -6,12 +6,15 @@ use std::process::Command;
 use super::Programs;
 use crate::programs;
 
-/// The commit that the released program is built from.
-const RELEASED: &str = "feae501";
+/// The commits of the releases, the newest first.
+const RELEASES: [&str; 2] = ["8fac92f", "feae501"];
 
 /// Upgrades a cluster from the released program to this one and back, under load.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Options {
+    /// The release to start from.
+    #[arg(long, value_name = "COMMIT", default_value = RELEASES[0], value_parser = RELEASES, conflicts_with = "released")]
+    from: String,
     /// The released program (default: built from git's history, below target/).
     #[arg(long, value_name = "PATH")]
     released: Option<PathBuf>,
@@ -29,7 +32,7 @@ impl Options {
         Ok(Programs {
             released: match &self.released {
                 Some(path) => programs::quorate(Some(path), "release")?,
-                None => build_released()?,
+                None => build_released(&self.from)?,
             },
             this: programs::quorate(self.quorate.as_deref(), "release")?,
         })
@@ -37,13 +40,13 @@ impl Options {
 }
 
 /// Builds the released commit in a git worktree of its own.
-fn build_released() -> anyhow::Result<PathBuf> {
+fn build_released(commit: &str) -> anyhow::Result<PathBuf> {
     let root = programs::root();
-    let tree = root.join("target/released").join(RELEASED);
+    let tree = root.join("target/released").join(commit);
     if !tree.join("Cargo.toml").exists() {
         let mut command = Command::new("git");
         command.args(["worktree", "add", "--force", "--detach"]);
-        programs::run(command.arg(&tree).arg(RELEASED).current_dir(&root))?;
+        programs::run(command.arg(&tree).arg(commit).current_dir(&root))?;
     }
     programs::build(&tree, &root.join("target/released/target"), "release")
 }
@@ -57,7 +60,14 @@ fn words_name_the_released_program() {
     let options = parse("--released /old --keep-logs").unwrap();
     assert_eq!(options.released, Some(PathBuf::from("/old")));
     assert!(options.keep_logs && options.quorate.is_none());
-    for wrong in ["--released", "--relaesed /old"] {
+    assert_eq!(parse("--keep-logs").unwrap().from, "8fac92f");
+    assert_eq!(parse("--from feae501").unwrap().from, "feae501");
+    for wrong in [
+        "--from main",
+        "--from feae501 --released /old",
+        "--released",
+        "--relaesed /old",
+    ] {
         assert!(parse(wrong).is_err(), "{wrong}");
     }
 }

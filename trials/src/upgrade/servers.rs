@@ -12,7 +12,13 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
 
-use super::{Programs, Release};
+use super::{Programs, Release, until};
+use crate::nettest::load::log_in;
+
+/// The administrator, once access control is on.
+pub(super) const ADMIN: &str = "ada";
+/// The password of every user.
+pub(super) const PASSWORD: &str = "upgrade";
 
 /// Small values, so that each release reads many snapshots and logs of the other.
 const SNAPSHOT_ENTRIES: &str = "500";
@@ -28,6 +34,10 @@ pub(crate) struct Servers {
     releases: Vec<Release>,
     /// How often each server was started.
     starts: Vec<u32>,
+    /// The feature level at which this program is held back: that of the released one.
+    pub(crate) held_level: u64,
+    /// The administrator's token, once access control is on.
+    token: Option<String>,
 }
 
 impl Servers {
@@ -47,6 +57,8 @@ impl Servers {
             running: vec![None, None, None],
             releases: vec![Release::Released; 3],
             starts: vec![0; 3],
+            held_level: 1,
+            token: None,
         };
         for at in 0..3 {
             servers.start_one(at, Release::Released)?;
@@ -77,10 +89,37 @@ impl Servers {
         command
     }
 
-    /// The same, with the servers as endpoints.
+    /// Makes all later calls as the administrator.
+    pub(crate) async fn log_in(&mut self) -> anyhow::Result<()> {
+        self.token = Some(log_in(&self.clients[0], ADMIN, PASSWORD).await?);
+        Ok(())
+    }
+
+    /// The path of a file that is kept or deleted with the logs.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// A command against the servers, by the administrator if access control is on.
     pub(crate) fn client(&self, release: Release) -> Command {
+        self.client_as(release, self.token.as_ref().map(|_| ADMIN), &self.clients)
+    }
+
+    /// A command of a user against some servers. It runs in the folder of [`path`](Self::path).
+    pub(crate) fn client_as(
+        &self,
+        release: Release,
+        user: Option<&str>,
+        endpoints: &[String],
+    ) -> Command {
         let mut command = self.program(release);
-        command.args(["--endpoints", &self.clients.join(",")]);
+        command.current_dir(self.folder.path());
+        if let Some(user) = user {
+            command
+                .args(["--user", user])
+                .env("QUORATE_PASSWORD", PASSWORD);
+        }
+        command.args(["--endpoints", &endpoints.join(",")]);
         command
     }
 
@@ -101,11 +140,13 @@ impl Servers {
         command.args(["--peer-listen", &self.peers[at]]);
         command.args(["--snapshot-entries", SNAPSHOT_ENTRIES]);
         command.args(["--snapshot-retain", SNAPSHOT_RETAIN]);
+        // Every command logs in, which must not take the processors.
+        command.args(["--bcrypt-cost", "4"]);
         command
             .arg("--data-dir")
             .arg(self.folder.path().join(&name));
         if release == (Release::This { is_held: true }) {
-            command.env("QUORATE_FEATURE_LEVEL_MAX", "1");
+            command.env("QUORATE_FEATURE_LEVEL_MAX", self.held_level.to_string());
         }
         let started = command.stdout(Stdio::null()).stderr(log).spawn();
         self.running[at] = Some(started.context("start a server")?);
@@ -165,40 +206,49 @@ impl Servers {
     /// The JSON output of a `quorate` command.
     pub(crate) fn ask(&self, words: &[&str]) -> anyhow::Result<serde_json::Value> {
         let mut command = self.client(Release::This { is_held: true });
-        let output = command.args(["-o", "json"]).args(words).output();
-        let output = output.context("start quorate")?;
-        if !output.status.success() {
-            let said = String::from_utf8_lossy(&output.stderr);
-            bail!("`quorate {}` failed: {said}", words.join(" "));
-        }
-        serde_json::from_slice(&output.stdout).context("read what quorate answers")
+        let output = output_of(command.args(["-o", "json"]).args(words))?;
+        serde_json::from_str(&output).context("read what quorate answers")
     }
 
     /// Waits until a server has installed a snapshot since its start.
     pub(crate) async fn installed_a_snapshot(&self, at: usize) -> anyhow::Result<()> {
-        let begun = Instant::now();
-        while begun.elapsed() < STOP_MAX {
-            let metrics = self.metrics(at).await?;
-            let installed = metrics
-                .lines()
-                .find_map(|line| line.strip_prefix("quorate_snapshots_installed_total "));
-            if installed.is_some_and(|count| count != "0") {
-                return Ok(());
-            }
-            sleep(Duration::from_millis(50)).await;
-        }
-        bail!("server {} did not install a snapshot", at + 1)
+        until(&format!("s{} installs a snapshot", at + 1), async || {
+            Ok(self.metric(at, "quorate_snapshots_installed_total").await? > 0)
+        })
+        .await
     }
 
-    async fn metrics(&self, at: usize) -> anyhow::Result<String> {
+    /// Waits until every server has found its state equal to the majority's, at `index` or later.
+    pub(crate) async fn states_agree(&self, index: u64) -> anyhow::Result<()> {
+        for at in 0..self.clients.len() {
+            until(&format!("s{} compares its state", at + 1), async || {
+                if self.metric(at, "quorate_state_differs").await? > 0 {
+                    bail!("the servers' states differ");
+                }
+                Ok(self.metric(at, "quorate_state_agreed_index").await? >= index)
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn metric(&self, at: usize, name: &str) -> anyhow::Result<u64> {
         let address = &self.clients[at];
         let mut stream = tokio::net::TcpStream::connect(address).await?;
+        let token = self
+            .token
+            .as_ref()
+            .map(|it| format!("Authorization: {it}\r\n"));
+        let token = token.unwrap_or_default();
         let request =
-            format!("GET /metrics HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+            format!("GET /metrics HTTP/1.1\r\nHost: {address}\r\n{token}Connection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await?;
-        Ok(answer)
+        let value = answer
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.trim().parse().ok());
+        value.with_context(|| format!("s{} has no metric {name}: {answer:.200}", at + 1))
     }
 
     /// Keeps the folder with data and logs.
@@ -216,6 +266,18 @@ impl Drop for Servers {
             let _ = child.wait();
         }
     }
+}
+
+/// The output of a command that must succeed.
+pub(super) fn output_of(command: &mut Command) -> anyhow::Result<String> {
+    let output = command.output().context("start quorate")?;
+    if !output.status.success() {
+        bail!(
+            "{command:?} failed: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+    }
+    Ok(String::from_utf8(output.stdout)?)
 }
 
 /// Ports below the kernel's range for outgoing connections: still free when a server restarts.
