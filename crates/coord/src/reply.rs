@@ -342,7 +342,7 @@ pub(crate) fn adapt_outcome(outcome: &mut Outcome, level: FeatureLevel) {
     match outcome {
         Err(rejection) => rejection.adapt_to(level),
         Ok(Reply::Partly { refused, .. }) => {
-            refused.iter_mut().for_each(|(_, it)| it.adapt_to(level))
+            refused.iter_mut().for_each(|(_, it)| it.adapt_to(level));
         }
         Ok(_) => {}
     }

@@ -122,6 +122,7 @@ mod tests {
     fn every_dimension_has_its_column_and_every_figure_its_row() {
         let outcome = Outcome {
             keep_alive_p99_ms: None,
+            interference: None,
             case: Case::ALL[0],
             operations: 10,
             refused: 0,

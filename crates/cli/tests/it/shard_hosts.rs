@@ -55,7 +55,7 @@ pub(crate) fn host(client: Client, name: &str, ttl: Duration) -> watch::Receiver
                     }),
                     SessionEvent::CatchUp { leadership } => drop(leadership.ready(Position(0))),
                     SessionEvent::HandoverRequested { leadership, .. } => {
-                        drop(leadership.release(None))
+                        drop(leadership.release(None));
                     }
                     _ => {}
                 }

@@ -300,7 +300,7 @@ impl State {
         let shard = self.shards.shards.get(&id).filter(|_| self.has_planners());
         if let Some(at) = shard.and_then(|shard| shard.loading_on(node)) {
             self.edit_shard(cx, id, |shard| {
-                shard.replicas[at].phase = ReplicaPhase::Hosted
+                shard.replicas[at].phase = ReplicaPhase::Hosted;
             });
             self.finish_split(cx, id);
         }

@@ -30,7 +30,7 @@ impl State {
         for set in self.shards.sets.keys() {
             match placement_due(self, set) {
                 Some(at) if at <= self.cluster_time && draft.actions.len() < PLACEMENTS_MAX => {
-                    place_set(&mut draft, set)
+                    place_set(&mut draft, set);
                 }
                 Some(at) => draft.wake_by(at),
                 None => {}
