@@ -147,6 +147,8 @@ impl World {
         let calm = self.is_calm();
         let breaks = !calm && self.random.u8(..50) == 0;
         let dice = self.random.u8(..32);
+        // A new watch reads its revision from the start, in pieces that may hold one change each.
+        let cancels = !self.is_quiet();
         let this = &self.servers[server];
         if this.paused.is_some() {
             return;
@@ -173,7 +175,7 @@ impl World {
                 match dice {
                     0 | 1 => watches.ask_progress(stream, newest),
                     2 | 3 => watches.tick_progress(stream),
-                    4 => watches.cancel(stream, PREVIOUS, newest),
+                    4 if cancels => watches.cancel(stream, PREVIOUS, newest),
                     _ => {}
                 }
                 let taken = watches.take(stream);
