@@ -100,9 +100,9 @@ async fn a_data_directory_of_the_first_release_is_opened_whole_and_gone_on_from(
 
         // The only server of a cluster raises the level at once. After that, both releases have
         // written to the log.
-        eventually("feature level 2", || {
+        eventually("feature level 3", || {
             let level = cluster.server(0).state().feature_level();
-            (level == FeatureLevel(2)).then_some(())
+            (level == FeatureLevel(3)).then_some(())
         })
         .await;
         if round == 0 {
