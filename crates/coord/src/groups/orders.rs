@@ -233,6 +233,17 @@ impl State {
         Self::done()
     }
 
+    /// Requests a group's handover again if this node holds it and is being drained.
+    pub(crate) fn resume_drain(&mut self, cx: &mut Context<'_>, id: GroupId, name: &NodeName) {
+        let draining = self
+            .node(name)
+            .filter(|it| it.admission == NodeAdmission::Draining);
+        let session = draining.and_then(|it| it.session);
+        if session.is_some() && session == self.by_id(id).holder() {
+            self.drain_one(cx, id, name);
+        }
+    }
+
     /// Requests the handover of a group from a draining node. False if it is under way already.
     fn drain_one(&mut self, cx: &mut Context<'_>, id: GroupId, name: &NodeName) -> bool {
         let now = self.cluster_time;

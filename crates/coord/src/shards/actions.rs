@@ -173,7 +173,7 @@ impl State {
                 && !shard
                     .replicas
                     .iter()
-                    .any(|it| it.node == *node && self.is_handing_over(id, it))
+                    .any(|it| it.node == *node && it.phase == ReplicaPhase::Leaving)
         };
         // During a split, only the shard's first nodes have its data.
         let may_lose = |node: &NodeName| {
@@ -196,10 +196,6 @@ impl State {
         shard.merges_into.is_some() || linked.any(|other| self.merges(other))
     }
 
-    pub(super) fn is_handing_over(&self, id: GroupId, replica: &Replica) -> bool {
-        replica.phase == ReplicaPhase::Leaving && self.standing_for(id, &replica.node).is_some()
-    }
-
     /// The one step that is safe for a replica, if any.
     pub(super) fn safe_step(
         &self,
@@ -207,15 +203,18 @@ impl State {
         shard: &Shard,
         replica: &Replica,
     ) -> Option<ReplicaStep> {
+        let session = || self.node(&replica.node)?.session;
         let may_go =
             || self.has_enough_replicas(id, shard) && !self.is_splitting_on(id, &replica.node);
         match replica.phase {
-            ReplicaPhase::Planned => self.node(&replica.node)?.session.map(|_| ReplicaStep::Load),
+            ReplicaPhase::Planned => session().map(|_| ReplicaStep::Load),
             ReplicaPhase::Surplus => may_go().then_some(ReplicaStep::Retire),
-            ReplicaPhase::Leaving if self.is_handing_over(id, replica) => {
+            ReplicaPhase::Leaving if self.standing_for(id, &replica.node).is_some() => {
                 (!may_go()).then_some(ReplicaStep::Keep)
             }
-            ReplicaPhase::Leaving => may_go().then_some(ReplicaStep::Remove),
+            ReplicaPhase::Leaving if may_go() => Some(ReplicaStep::Remove),
+            // A node does not notice that it was withdrawn, so only its next session contends again.
+            ReplicaPhase::Leaving => session().is_none().then_some(ReplicaStep::Keep),
             ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => None,
         }
     }
@@ -276,6 +275,7 @@ impl State {
             }
             ReplicaStep::Keep => {
                 self.keep_contender(cx, id, node);
+                self.resume_drain(cx, id, node);
                 Some(ReplicaPhase::Surplus)
             }
             ReplicaStep::Remove => None,
@@ -375,8 +375,7 @@ fn reassign(shard: &mut Shard, wanted: &[NodeName], now: ClusterTime) {
         replica.phase = match (replica.phase, wanted.contains(&replica.node)) {
             (Hosted, false) => Surplus,
             (Surplus, true) => Hosted,
-            // Its node has withdrawn, so it must catch up and contend again.
-            (Leaving, true) => Loading { since: now },
+
             (phase, _) => phase,
         };
     }

@@ -82,10 +82,21 @@ impl State {
         }
         host.sets.insert(set.clone());
 
-        let store = Arc::make_mut(&mut self.shards);
         if known.as_ref() != Some(&host) {
-            store.hosts.insert(node, Arc::new(host));
-            self.request_placement(cx, set, Trigger::Hosts);
+            // A return concerns all its sets: its offers for the others will change nothing.
+            let concerns_all =
+                self.has_planners() && known.is_some_and(|it| it.away_since.is_some());
+            let sets = if concerns_all {
+                host.sets.clone()
+            } else {
+                [set.clone()].into()
+            };
+            Arc::make_mut(&mut self.shards)
+                .hosts
+                .insert(node, Arc::new(host));
+            for set in &sets {
+                self.request_placement(cx, set, Trigger::Hosts);
+            }
             cx.changed = true;
         }
         for (name, load) in loads {

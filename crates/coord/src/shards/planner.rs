@@ -130,8 +130,8 @@ fn assignments(
     let shards: Vec<_> = shards
         .filter(|(id, it)| it.set == *set && !state.is_merging(**id, it))
         .collect();
-    let placed = shards.iter().map(|(id, shard)| {
-        let on = |is: &dyn Fn(&Replica) -> bool| {
+    let placed = shards.iter().map(|(_, shard)| {
+        let on = |is: fn(&Replica) -> bool| {
             shard
                 .replicas
                 .iter()
@@ -141,9 +141,9 @@ fn assignments(
         };
         Placed {
             load: shard.load,
-            nodes: on(&Replica::is_wanted),
-            spare: on(&|it| !it.is_wanted()),
-            barred: on(&|it| state.is_handing_over(**id, it)),
+            nodes: on(Replica::is_wanted),
+            spare: on(|it| it.phase == ReplicaPhase::Surplus),
+            barred: on(|it| it.phase == ReplicaPhase::Leaving),
             stays: shard.split_from.is_some(),
         }
     });

@@ -82,18 +82,77 @@ fn replica_is_not_retired_unless_the_others_can_lead_when_the_plan_is_applied() 
     assert_eq!(fleet.nodes_of("s/0000"), ["a1", "a2", "b1"]);
 }
 
-#[test]
-fn replica_that_has_handed_over_is_taken_back_if_its_replacement_is_lost() {
+/// The leader a1 is handing over, because its replica has moved to a2.
+fn retiring() -> Fleet {
     let mut fleet = unplanned();
     assert!(fleet.assigns(&["a2", "b1"]) && fleet.steps("a2", ReplicaStep::Load));
     fleet.react();
     assert!(fleet.steps("a1", ReplicaStep::Retire));
+    fleet
+}
+
+#[test]
+fn replica_that_has_handed_over_keeps_its_data_and_returns_with_a_new_session() {
+    let mut fleet = retiring();
     fleet.react();
     fleet.lose("a2");
-    assert_eq!(fleet.nodes_of("s/0000"), ["a1", "a2", "b1"]);
+    assert!(
+        !fleet.assigns(&["a1", "b1"]),
+        "its session would never contend again"
+    );
     fleet.world.plans = true;
+    fleet.lose("a1");
+    fleet.join("a3");
+    fleet.world.advance(2 * AWAY_MAX_MS);
+    assert!(
+        fleet.nodes_of("s/0000").contains(&"a1"),
+        "a3 has loaded nothing"
+    );
+    fleet.lose("a3");
+    fleet.join("a1");
     fleet.settle();
+    assert_eq!(fleet.ready(&group("s/0000")), 2);
     assert_eq!(fleet.hosted(), counts([("a1", 1), ("b1", 1)]));
+}
+
+#[test]
+fn draining_node_hands_over_although_its_replica_stays() {
+    let mut fleet = retiring();
+    done(&fleet.world.apply(Command::AdmitNode {
+        node: node("a1"),
+        admission: NodeAdmission::Draining,
+    }));
+    fleet.lose("a2");
+    assert!(fleet.steps("a1", ReplicaStep::Keep));
+    fleet.react();
+    fleet
+        .world
+        .check("s/0000", Phase::Active, Some(fleet.sessions["b1"]));
+}
+
+#[test]
+fn returning_host_gets_replicas_of_all_its_sets() {
+    let mut fleet = Fleet::new(&["a1"], 1);
+    done(&fleet.world.apply(Command::CreateShards {
+        set: group("t"),
+        count: 1,
+        spec: spec(),
+    }));
+    let offer = |fleet: &mut Fleet| {
+        done(&fleet.world.apply(Command::HostShards {
+            session: fleet.sessions["a1"],
+            set: group("t"),
+            loads: Vec::new(),
+        }))
+    };
+    offer(&mut fleet);
+    fleet.lose("a1");
+    fleet.world.advance(1_500);
+    assert!(fleet.nodes_of("t/0000").is_empty());
+    fleet.join("a1");
+    offer(&mut fleet);
+    fleet.world.advance(1_500);
+    assert_eq!(fleet.nodes_of("t/0000"), ["a1"]);
 }
 
 #[test]
