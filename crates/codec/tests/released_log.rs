@@ -20,7 +20,7 @@ use quorate_codec::{decode_entry, decode_snapshot, encode_entry, encode_snapshot
 use quorate_consensus::{Body, SnapshotMeta};
 use quorate_coord::{Event, Outcome, Reply, Restore, State};
 use quorate_record::{Change, Item};
-use quorate_types::{DriftBound, stable_hash};
+use quorate_types::{DriftBound, FeatureLevel, stable_hash};
 use serde::Serialize;
 
 const LOG: &[u8] = include_bytes!("golden/log_v5.zst");
@@ -121,7 +121,7 @@ impl Texts {
 #[track_caller]
 fn assert_released(found: &[String], released: &str) {
     for (found, released) in found.iter().zip(released.lines()) {
-        assert_eq!(found, released, "this build (left) differs from 0.2.0");
+        assert_eq!(found, released, "this build (left) differs from the file");
     }
     assert_eq!(found.len(), released.lines().count());
 }
@@ -160,4 +160,29 @@ fn released_entries_encode_to_the_same_bytes() {
         let entry = decode_entry(&encoded).unwrap();
         assert_eq!(encode_entry(&entry), encoded, "entry {}", entry.index);
     }
+}
+
+/// Pins the names in stored messages. `UPDATE_EXPECT=1` writes the file only if it is missing.
+#[test]
+fn the_same_commands_store_data_and_no_sentence_at_level_3() {
+    let mut state = State::new();
+    let mut texts = Texts::default();
+    for encoded in encoded_entries() {
+        let mut raised = state.clone();
+        raised.note_feature_level(FeatureLevel(3));
+        let (outcome, events) = apply(&mut raised, &encoded);
+        // A retry gets the answer that level 2 has stored.
+        if outcome != apply(&mut state, &encoded).0 {
+            texts.add_refusals(&raised, &outcome);
+        }
+        texts.add_audit_items(&raised, &events);
+    }
+    for line in &texts.lines {
+        assert!(line.contains(r#""{\"kind\":"#), "{line}");
+    }
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/texts_v6.txt");
+    if std::env::var_os("UPDATE_EXPECT").is_some() && !std::fs::exists(path).unwrap() {
+        std::fs::write(path, texts.lines.join("\n") + "\n").unwrap();
+    }
+    assert_released(&texts.lines, &std::fs::read_to_string(path).unwrap());
 }
