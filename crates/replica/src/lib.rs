@@ -50,7 +50,7 @@ pub use large::{LargeApplied, LargeEntry};
 pub use level::level_of;
 pub use output::{AppliedEntry, Output, Published};
 pub use peer::{Lane, PeerMessage, RecordPart};
-pub use planning::{PlanRequest, Planned};
+pub use planning::{PlanRequest, Planned, PlannerFault};
 pub use record::apply_configuration;
 pub use replica::Replica;
 pub use status::Status;

@@ -21,6 +21,17 @@ const REST_MIN: Duration = Duration::from_millis(5);
 const REST_MAX: Duration = Duration::from_millis(500);
 /// How long to wait after a planner failed.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
+/// A plan that takes this long is reported. The largest take some seconds.
+const STUCK_AFTER: Duration = Duration::from_secs(30);
+
+/// Why a leader makes no plans.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlannerFault {
+    /// The last run of the planners panicked.
+    Failed,
+    /// The current run has taken this long.
+    Stuck(Duration),
+}
 
 /// A version of the state to run the planners on.
 #[derive(Clone, Debug)]
@@ -52,7 +63,7 @@ impl PlanRequest {
 /// The result of a [`PlanRequest`].
 #[derive(Clone, Debug)]
 pub struct Planned {
-    term: Term,
+    pub(crate) term: Term,
     /// `None` if a planner failed.
     pub plan: Option<Plan>,
 }
@@ -70,9 +81,17 @@ pub(crate) struct Planning {
     seen: Option<Revision>,
     wake_at: Option<ClusterTime>,
     rest_until: Time,
+    has_failed: bool,
 }
 
 impl Planning {
+    pub(crate) fn fault(&self, now: Time, state: &State) -> Option<PlannerFault> {
+        match self.requested.map(|at| now.since(at)) {
+            Some(lasts) if lasts >= STUCK_AFTER => Some(PlannerFault::Stuck(lasts)),
+            _ => (self.has_failed && state.needs_planning()).then_some(PlannerFault::Failed),
+        }
+    }
+
     /// The cluster time that the planners wait for. The leader has to advance the state to it.
     pub(crate) fn awaited_time(&self, state: &State) -> Option<ClusterTime> {
         self.wake_at.filter(|at| *at > state.cluster_time())
@@ -132,6 +151,7 @@ impl Replica {
         let Some(requested) = planning.requested.take() else {
             return;
         };
+        planning.has_failed = planned.plan.is_none();
         let Some(plan) = planned.plan else {
             planning.seen = None;
             planning.rest_until = now + RETRY_AFTER;

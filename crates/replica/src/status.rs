@@ -5,6 +5,7 @@ use std::time::Duration;
 use quorate_consensus::{Laggard, Pace, PeerProgress, Role};
 use quorate_types::{LogIndex, ReplicaId, Revision, Term};
 
+use crate::planning::PlannerFault;
 use crate::replica::Replica;
 
 /// One replica at one moment.
@@ -42,10 +43,13 @@ pub struct Status {
     pub kept: u64,
     /// At a leader: the member because of which witnesses keep the log.
     pub laggard: Option<Laggard>,
+    /// At a serving leader: why it makes no plans.
+    pub planner_fault: Option<PlannerFault>,
 }
 
 impl Status {
     pub(crate) fn of(replica: &Replica) -> Self {
+        let serving = replica.lead.as_ref().and_then(|lead| lead.serving.as_ref());
         Self {
             id: replica.id(),
             role: replica.role(),
@@ -55,22 +59,16 @@ impl Status {
             last: replica.last_index(),
             first: replica.consensus.first_index(),
             revision: replica.state.revision(),
-            sessions: replica
-                .lead
-                .as_ref()
-                .and_then(|lead| lead.serving.as_ref())
-                .map(|serving| serving.leases.len()),
-            expiry_lag: replica
-                .lead
-                .as_ref()
-                .and_then(|lead| lead.serving.as_ref())
-                .map(|serving| serving.leases.overdue(replica.last_step)),
+            sessions: serving.map(|serving| serving.leases.len()),
+            expiry_lag: serving.map(|serving| serving.leases.overdue(replica.last_step)),
             disk_stalled: replica.disk_stalled(),
             calls: replica.pending.len(),
             pace: replica.consensus.pace().clone(),
             progress: replica.consensus.progress(),
             kept: replica.consensus.kept(),
             laggard: replica.consensus.laggard(),
+            planner_fault: serving
+                .and_then(|serving| serving.planning.fault(replica.last_step, &replica.state)),
         }
     }
 }

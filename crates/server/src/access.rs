@@ -71,6 +71,7 @@ pub const CALLS: &[(&str, Needs)] = &[
         Role(Action::RevokeSession),
     ),
     ("/quorate.v1.Quorate/Status", Role(Action::View)),
+    ("/quorate.v1.Quorate/ListWarnings", Role(Action::View)),
     (
         "/quorate.v1.Quorate/TransferLeader",
         Role(Action::TransferLeader),

@@ -33,6 +33,7 @@ mod record;
 mod refusal;
 mod shards;
 mod status;
+mod warnings;
 mod watch;
 
 pub(crate) use approvals::ask_for_members;
@@ -554,6 +555,10 @@ impl Api for ServerApi {
 
     async fn status(&self, _caller: Caller) -> Result<api::ServerStatus, ApiError> {
         self.state.status().await
+    }
+
+    async fn list_warnings(&self, _caller: Caller) -> Result<Vec<api::Warning>, ApiError> {
+        Ok(warnings::of(&self.state.replica_status().await?))
     }
 
     async fn transfer_leader(

@@ -51,7 +51,7 @@ pub use shard::{
 pub use status::{
     BackboneTiming, ChangeMembers, LearnerStanding, MemberChange, MemberUpdate, Membership,
     NewMember, PeerProgress, PendingDrain, QuorumShape, Role, RoundTrip, ServerMember,
-    ServerStatus, VoterTiming,
+    ServerStatus, VoterTiming, Warning,
 };
 pub use stream::{NodeDown, NodeUp, RequestDone, WatchGroups, WatchItem};
 
@@ -128,6 +128,10 @@ pub trait Api: Send + Sync + 'static {
     ) -> Result<Done, ApiError>;
     /// Returns this server's status.
     async fn status(&self, caller: Caller) -> Result<ServerStatus, ApiError>;
+    /// Returns this server's problems that need an operator.
+    async fn list_warnings(&self, _caller: Caller) -> Result<Vec<Warning>, ApiError> {
+        Ok(Vec::new())
+    }
     /// Makes another server the leader of the backbone.
     async fn transfer_leader(
         &self,

@@ -17,7 +17,7 @@ use crate::api::{
     NodeUp, OfferSteps, OperationList, OperationStarted, ProveRecord, ProveTenure, ReadRecord,
     Rebalance, RecordPage, RecordProof, ReportStep, RevokeSession, ServerStatus, ShardList,
     ShardNews, SignedProof, StartOperation, SteerOperation, SteerShards, StepOrders, TakeShards,
-    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, WatchGroups, WatchItem,
+    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem,
 };
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
@@ -372,6 +372,20 @@ impl ApiClient {
             .await
             .map_err(|status| error_of(&status))?;
         ServerStatus::try_from(answer.into_inner()).map_err(|why| bad_answer(&why))
+    }
+
+    /// Reads this server's problems that need an operator.
+    ///
+    /// # Errors
+    /// [`ApiError`]: the server cannot tell. `Invalid`: it is older than 0.3.0.
+    pub async fn list_warnings(&self, timeout: Duration) -> Result<Vec<Warning>, ApiError> {
+        let request = self.request(proto::ListWarningsRequest {}, timeout);
+        let answer = self.inner.clone().list_warnings(request).await;
+        let warnings = answer
+            .map_err(|status| error_of(&status))?
+            .into_inner()
+            .warnings;
+        Ok(warnings.into_iter().map(Into::into).collect())
     }
 
     /// Makes another server the leader of the backbone.

@@ -238,6 +238,17 @@ impl Quorate for Service {
         Ok(Response::new(status.into()))
     }
 
+    async fn list_warnings(
+        &self,
+        request: Request<proto::ListWarningsRequest>,
+    ) -> Answer<proto::ListWarningsReply> {
+        let warnings = self.api.list_warnings(caller(&request)).await;
+        let warnings = warnings.map_err(status_of)?.into_iter().map(Into::into);
+        Ok(Response::new(proto::ListWarningsReply {
+            warnings: warnings.collect(),
+        }))
+    }
+
     async fn contract(
         &self,
         request: Request<proto::ContractRequest>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_client::ErrorKind;
-use quorate_client::api::{Role, ServerStatus, VoterTiming};
+use quorate_client::api::{Role, ServerStatus, VoterTiming, Warning};
 use quorate_types::ReplicaId;
 use serde::Serialize;
 
@@ -35,6 +35,8 @@ struct Asked {
     status: Option<ServerStatus>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<Warning>,
 }
 
 /// Time limit for each server, so that one that is down does not delay the others' answers.
@@ -193,20 +195,27 @@ fn refuse_two_clusters(asked: &[Asked]) -> anyhow::Result<()> {
 
 async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
     let client = context.client_of(std::slice::from_ref(&endpoint))?;
-    let mut answers = client.status_of_all(context.timeout().min(ASK_MAX)).await;
+    let timeout = context.timeout().min(ASK_MAX);
+    let mut answers = client.status_of_all(timeout).await;
     let (_, answer) = answers.pop().expect("one endpoint, one answer");
     Ok(match answer {
-        Ok(status) => Asked {
-            endpoint,
-            status: Some(status),
-            error: None,
-        },
+        Ok(status) => {
+            // Servers before 0.3.0 do not know this call.
+            let warnings = tokio::time::timeout(timeout, client.warnings()).await;
+            Asked {
+                endpoint,
+                status: Some(status),
+                error: None,
+                warnings: warnings.ok().and_then(Result::ok).unwrap_or_default(),
+            }
+        }
         // Here a server answers, and the others would say the same.
         Err(error) if *error.kind() == ErrorKind::Denied => return Err(error.into()),
         Err(error) => Asked {
             endpoint,
             status: None,
             error: Some(format!("{:#}", anyhow::Error::new(error))),
+            warnings: Vec::new(),
         },
     })
 }
@@ -231,6 +240,13 @@ pub(super) fn kept_by_witnesses(status: &ServerStatus) -> Option<String> {
     Some(format!(
         "witnesses keep {kept} entries that server {peer} ({name}) lacks: bring it back, or `quorate member replace {peer} --with LEARNER`"
     ))
+}
+
+fn warning_lines(server: &Asked) -> impl Iterator<Item = String> {
+    server.status.iter().flat_map(|status| {
+        let line = |it: &Warning| format!("server {} ({}): {}", status.id, status.name, it.message);
+        server.warnings.iter().map(line)
+    })
 }
 
 /// The most reliable view of the cluster: the leader's, else that of the most advanced server.
@@ -320,6 +336,9 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
                 status.id, status.name
             ))?;
         }
+    }
+    for line in servers.iter().flat_map(warning_lines) {
+        output::line(format!("\n{line}"))?;
     }
     if let Some(kept) = kept_by_witnesses(best) {
         output::line(format!("\n{kept}"))?;

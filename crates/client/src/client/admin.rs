@@ -17,6 +17,7 @@ use quorate_wire::api::{
     OperationStarted, ProveRecord, ProveTenure, ProvenRecord, ReadRecord, Rebalance, RecordPage,
     RecordProof, ReportStep, RevokeSession, ServerStatus, StartOperation, SteerOperation,
     StepOrders, Subject, TakeSteps, TransferGroup, TransferLeader, TransferMode, UpdateGroup,
+    Warning,
 };
 
 use super::Client;
@@ -362,6 +363,18 @@ impl Client {
     pub async fn status(&self) -> Result<ServerStatus, Error> {
         self.read("read the status", |api, timeout| async move {
             api.status(timeout).await
+        })
+        .await
+    }
+
+    /// Reads the problems that need an operator, of the server that answers. To ask a particular
+    /// server, use a client with that endpoint alone.
+    ///
+    /// # Errors
+    /// `Retry`: no server answers. `Invalid`: the server is older than 0.3.0.
+    pub async fn warnings(&self) -> Result<Vec<Warning>, Error> {
+        self.read("read the warnings", |api, timeout| async move {
+            api.list_warnings(timeout).await
         })
         .await
     }

@@ -1,9 +1,10 @@
 //! Planners that differ between servers, or fail (protocol, section 10).
 
 use quorate_coord::{ShardAction, ShardCommand};
-use quorate_types::ShardSpec;
+use quorate_types::{ShardSpec, Term};
 
 use super::*;
+use crate::PlannerFault;
 
 impl Cluster {
     fn with_hosts() -> (Self, [SessionKey; 2]) {
@@ -41,6 +42,10 @@ impl Cluster {
             .unwrap();
         }
         self.run(ms(2_000));
+    }
+
+    fn planner_fault(&self) -> Option<PlannerFault> {
+        self.replicas[&self.leader()].status().planner_fault
     }
 
     fn replicas_on(&self, node: &str, set: &str) -> usize {
@@ -102,9 +107,11 @@ fn failed_planner_stops_no_election_and_is_tried_again() {
     cluster.create_set("s", hosts);
     cluster.lead("g", "c");
     assert_eq!(cluster.replicas_on("a", "s"), 0);
+    assert_eq!(cluster.planner_fault(), Some(PlannerFault::Failed));
     cluster.planners.clear();
     cluster.run(ms(6_000));
     assert_eq!(cluster.replicas_on("a", "s"), 50);
+    assert_eq!(cluster.planner_fault(), None);
 
     let settled = cluster.state().applied();
     cluster.run(ms(10_000));
@@ -113,4 +120,22 @@ fn failed_planner_stops_no_election_and_is_tried_again() {
         settled,
         "idle planners log nothing"
     );
+}
+
+#[test]
+fn planner_that_never_answers_is_reported_as_stuck() {
+    let (mut cluster, hosts) = Cluster::with_hosts();
+    cluster.planners.insert(cluster.leader(), |request| {
+        // The leader ignores a plan of another term.
+        let mut planned = request.run();
+        planned.term = Term::ZERO;
+        planned
+    });
+    cluster.create_set("s", hosts);
+    assert_eq!(cluster.planner_fault(), None);
+    cluster.run(ms(30_000));
+    assert!(matches!(
+        cluster.planner_fault(),
+        Some(PlannerFault::Stuck(_))
+    ));
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_consensus::{Pace, PeerState, Role};
 use quorate_coord::{PendingKind, State};
+use quorate_replica::Status;
 use quorate_types::{GroupName, NodeAdmission, Phase};
 use quorate_wire::api::{self, ApiError, ApiErrorKind};
 
@@ -49,18 +50,19 @@ impl Pending {
 }
 
 impl ApiState {
-    pub(crate) async fn status(&self) -> Result<api::ServerStatus, ApiError> {
-        let status = tokio::time::timeout(Duration::from_secs(2), self.calls.status())
-            .await
-            .ok()
-            .flatten();
-        let Some(status) = status else {
-            return Err(ApiError::new(
+    pub(super) async fn replica_status(&self) -> Result<Status, ApiError> {
+        let status = tokio::time::timeout(Duration::from_secs(2), self.calls.status()).await;
+        status.ok().flatten().ok_or_else(|| {
+            ApiError::new(
                 ApiErrorKind::Overloaded,
                 "the server's step thread did not answer in time",
             )
-            .retry_after_ms(500));
-        };
+            .retry_after_ms(500)
+        })
+    }
+
+    pub(crate) async fn status(&self) -> Result<api::ServerStatus, ApiError> {
+        let status = self.replica_status().await?;
         let version = self.publisher.version();
         let state = &version.state;
         let now = crate::clock::now();

@@ -23,6 +23,26 @@ pub enum Role {
     Learner,
 }
 
+/// A problem of one server that needs an operator.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Warning {
+    /// For programs, such as `planner_fails`. Later releases add codes.
+    pub code: String,
+    /// For people: what is wrong, and the way out.
+    pub message: String,
+}
+
+impl Warning {
+    /// A warning with this code and message.
+    pub fn new(code: impl Into<String>, message: impl Into<String>) -> Self {
+        Self {
+            code: code.into(),
+            message: message.into(),
+        }
+    }
+}
+
 /// The view of one server; it does not ask the others.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ServerStatus {

@@ -10,7 +10,7 @@ use super::{Coded, Decoded, all, group_name, missing, node_name, same_variants};
 use crate::api::{
     ApiError, BackboneTiming, ChangeMembers, LearnerStanding, MemberChange, MemberUpdate,
     Membership, NewMember, PeerProgress, PendingDrain, Phase, QuorumShape, Role, RoundTrip,
-    ServerMember, ServerStatus, VoterTiming,
+    ServerMember, ServerStatus, VoterTiming, Warning,
 };
 use crate::proto;
 
@@ -22,6 +22,18 @@ fn names(names: Vec<String>) -> Decoded<Vec<GroupName>> {
 
 fn names_to(names: Vec<GroupName>) -> Vec<String> {
     names.into_iter().map(String::from).collect()
+}
+
+impl From<proto::Warning> for Warning {
+    fn from(warning: proto::Warning) -> Self {
+        Self::new(warning.code, warning.message)
+    }
+}
+
+impl From<Warning> for proto::Warning {
+    fn from(Warning { code, message }: Warning) -> Self {
+        Self { code, message }
+    }
 }
 
 impl TryFrom<proto::StatusReply> for ServerStatus {

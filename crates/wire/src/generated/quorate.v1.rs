@@ -1542,6 +1542,20 @@ pub struct TransferLeaderRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TransferLeaderReply {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListWarningsRequest {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListWarningsReply {
+    #[prost(message, repeated, tag = "1")]
+    pub warnings: ::prost::alloc::vec::Vec<Warning>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Warning {
+    #[prost(string, tag = "1")]
+    pub code: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub message: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ContractRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ContractReply {
@@ -2719,6 +2733,31 @@ pub mod quorate_client {
             req.extensions_mut().insert(GrpcMethod::new("quorate.v1.Quorate", "Status"));
             self.inner.unary(req, path, codec).await
         }
+        /// Problems of this server that need an operator. Since 0.3.0.
+        pub async fn list_warnings(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListWarningsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListWarningsReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ListWarnings",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ListWarnings"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Makes another server the leader of the backbone.
         pub async fn transfer_leader(
             &mut self,
@@ -3368,6 +3407,14 @@ pub mod quorate_server {
             &self,
             request: tonic::Request<super::StatusRequest>,
         ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
+        /// Problems of this server that need an operator. Since 0.3.0.
+        async fn list_warnings(
+            &self,
+            request: tonic::Request<super::ListWarningsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListWarningsReply>,
+            tonic::Status,
+        >;
         /// Makes another server the leader of the backbone.
         async fn transfer_leader(
             &self,
@@ -4234,6 +4281,51 @@ pub mod quorate_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = StatusSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ListWarnings" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListWarningsSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ListWarningsRequest>
+                    for ListWarningsSvc<T> {
+                        type Response = super::ListWarningsReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListWarningsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::list_warnings(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListWarningsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
