@@ -436,6 +436,10 @@ impl State {
 
     /// Whether a node may contend for a group: for a shard only if it hosts it.
     pub(crate) fn may_host(&self, id: GroupId, node: &NodeName) -> bool {
+        if self.is_leaving(id, node) {
+            // A restarted node asks only once, and its replica may be needed after all.
+            return self.standing_for(id, node).is_none();
+        }
         self.shards.shards.get(&id).is_none_or(|shard| {
             let may = |it: &Replica| it.is_told() && it.phase != ReplicaPhase::Leaving;
             shard.replicas.iter().any(|it| may(it) && it.node == *node)

@@ -286,7 +286,8 @@ impl Checkers {
             self.recorded.on_committed(entry, state),
             self.steps
                 .on_committed(entry, envelope.zip(outcome.as_ref()), &before, state),
-            self.replicas.on_committed(entry, &before, state),
+            self.replicas
+                .on_committed(entry, envelope.map(|it| &it.command), &before, state),
             self.positions.on_committed(entry, state),
             self.polls.on_committed(entry, state),
             key_space,

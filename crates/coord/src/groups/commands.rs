@@ -303,14 +303,19 @@ impl State {
         key: SessionKey,
         groups: &[GroupName],
     ) -> Outcome {
-        if self.live(key).is_none() {
+        let Some(node) = self.live(key).map(|session| session.node.clone()) else {
             return Err(Rejection::UnknownSession { session: key.id });
-        }
+        };
         validate::batch(Quantity::Groups, groups.len())?;
         let mut refused = Vec::new();
         for (at, name) in groups.iter().enumerate() {
             match self.groups.derived.names.get(name).copied() {
-                Some(id) => self.withdraw_one(cx, key, id),
+                Some(id) => {
+                    if let Some(node) = &node {
+                        self.on_withdrawing(cx, id, node);
+                    }
+                    self.withdraw_one(cx, key, id);
+                }
                 None => refused.push((
                     at as u32,
                     Rejection::UnknownGroup {

@@ -31,7 +31,8 @@ pub struct Contender {
     pub priority: i32,
     /// Becomes the tenure's configuration.
     pub configuration: Arc<ProposedConfiguration>,
-    /// Whether it has withdrawn, and only finishes the tenure that it holds.
+    /// Whether it has withdrawn, and only finishes the tenure that it holds. A shard's leaving
+    /// replica stays so after its tenure, until it is removed or kept.
     pub withdrawing: bool,
     /// When it began to contend.
     pub since: ClusterTime,

@@ -255,7 +255,15 @@ impl State {
             self.direct(cx, session, &key, DirectiveKind::Ended { cause });
         }
         if let Some(holder) = tenure.holder.filter(|_| ended.old.holder_withdraws()) {
-            self.drop_contender(id, holder);
+            // A leaving replica stays a withdrawn contender until it is removed. Its node does not
+            // know of the withdrawal, so it would not contend again if the replica were kept.
+            if !tenure
+                .node
+                .as_ref()
+                .is_some_and(|it| self.is_leaving(id, it))
+            {
+                self.drop_contender(id, holder);
+            }
             self.edit(id, fulfil_withdrawal);
         }
         if ended.group.deleting {

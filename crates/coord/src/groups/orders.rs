@@ -159,10 +159,20 @@ impl State {
 
     /// Keeps a node that was about to leave a shard.
     pub(crate) fn keep_contender(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        let holder = self.by_id(id).holder();
-        let standing = self.standing_for(id, node);
-        if standing.is_some_and(|(session, _)| Some(session.id) == holder) {
+        let Some((session, withdraws)) = self.standing_for(id, node) else {
+            return;
+        };
+        if self.by_id(id).holder() == Some(session.id) {
             self.keep_holder(cx, id);
+        } else if withdraws {
+            self.edit(id, |group| {
+                let contender = group.contenders.get_mut(&session.id);
+                contender.expect("it was found above").withdrawing = false;
+            });
+            cx.dirty.insert(id);
+            if self.by_id(id).phase == Phase::Polling && self.unrevoked(session).is_ok() {
+                self.join_poll(cx, id, session.id);
+            }
         }
     }
 

@@ -204,17 +204,16 @@ impl State {
         replica: &Replica,
     ) -> Option<ReplicaStep> {
         let session = || self.node(&replica.node)?.session;
+        let leads = || session().is_some_and(|it| self.by_id(id).holder() == Some(it));
+        let withdraws = || matches!(self.standing_for(id, &replica.node), Some((_, true)));
         let may_go =
             || self.has_enough_replicas(id, shard) && !self.is_splitting_on(id, &replica.node);
         match replica.phase {
             ReplicaPhase::Planned => session().map(|_| ReplicaStep::Load),
-            ReplicaPhase::Surplus => may_go().then_some(ReplicaStep::Retire),
-            ReplicaPhase::Leaving if self.standing_for(id, &replica.node).is_some() => {
-                (!may_go()).then_some(ReplicaStep::Keep)
-            }
-            ReplicaPhase::Leaving if may_go() => Some(ReplicaStep::Remove),
-            // A node does not notice that it was withdrawn, so only its next session contends again.
-            ReplicaPhase::Leaving => session().is_none().then_some(ReplicaStep::Keep),
+            // `Keep` undoes a withdrawal, so one of the node's own has to finish first.
+            ReplicaPhase::Surplus => (may_go() && !withdraws()).then_some(ReplicaStep::Retire),
+            ReplicaPhase::Leaving if may_go() => (!leads()).then_some(ReplicaStep::Remove),
+            ReplicaPhase::Leaving => Some(ReplicaStep::Keep),
             ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => None,
         }
     }
@@ -244,7 +243,9 @@ impl State {
     fn is_splitting_on(&self, id: GroupId, node: &NodeName) -> bool {
         let linked = self.shards.index.linked_to(&self.by_id(id).key.name);
         let mut halves = linked.map(|other| &self.shards.shards[&other]);
-        halves.any(|half| half.split_from.is_some() && half.loading_on(node).is_some())
+        let loads =
+            |it: &Replica| it.node == *node && matches!(it.phase, ReplicaPhase::Loading { .. });
+        halves.any(|half| half.split_from.is_some() && half.replicas.iter().any(loads))
     }
 
     fn step_replica(
@@ -267,7 +268,7 @@ impl State {
             ReplicaStep::Load => Some(ReplicaPhase::Loading {
                 since: self.cluster_time,
             }),
-            ReplicaStep::Retire => {
+            ReplicaStep::Retire | ReplicaStep::Remove => {
                 if let Some((session, _)) = self.standing_for(id, node) {
                     self.withdraw_one(cx, session, id);
                 }
@@ -278,7 +279,6 @@ impl State {
                 self.resume_drain(cx, id, node);
                 Some(ReplicaPhase::Surplus)
             }
-            ReplicaStep::Remove => None,
         };
         self.edit_shard(cx, id, |shard| match phase {
             Some(phase) => shard.replicas[at].phase = phase,
@@ -292,18 +292,47 @@ impl State {
         true
     }
 
-    /// A node contends for a group. If that is a shard which it was loading, it has caught up.
+    /// A node contends for a group. If that is a shard which it was loading, it has caught up. If
+    /// its replica was leaving, the node has restarted, and has to be retired again.
     ///
     /// This cannot wait for the planner: the node may be elected at once and take writes, and a
     /// replica that counts as loading may be dropped.
     pub(crate) fn on_contending(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        let shard = self.shards.shards.get(&id).filter(|_| self.has_planners());
-        if let Some(at) = shard.and_then(|shard| shard.loading_on(node)) {
+        let (at, phase) = match self.planned_replica(id, node) {
+            Some((at, ReplicaPhase::Loading { .. })) => (at, ReplicaPhase::Hosted),
+            Some((at, ReplicaPhase::Leaving)) => (at, ReplicaPhase::Surplus),
+            _ => return,
+        };
+        self.edit_shard(cx, id, |shard| shard.replicas[at].phase = phase);
+        self.finish_split(cx, id);
+    }
+
+    /// A node withdraws from a group by itself, which no plan may undo.
+    pub(crate) fn on_withdrawing(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
+        if let Some((at, ReplicaPhase::Leaving)) = self.planned_replica(id, node) {
             self.edit_shard(cx, id, |shard| {
-                shard.replicas[at].phase = ReplicaPhase::Hosted;
+                shard.replicas[at].phase = ReplicaPhase::Surplus;
             });
-            self.finish_split(cx, id);
         }
+    }
+
+    /// Whether a node's replica waits for the planner to remove it or to keep it.
+    pub(crate) fn is_leaving(&self, id: GroupId, node: &NodeName) -> bool {
+        matches!(
+            self.planned_replica(id, node),
+            Some((_, ReplicaPhase::Leaving))
+        )
+    }
+
+    /// The position and phase of a node's replica, at a level that has planners.
+    fn planned_replica(&self, id: GroupId, node: &NodeName) -> Option<(usize, ReplicaPhase)> {
+        let shard = self
+            .shards
+            .shards
+            .get(&id)
+            .filter(|_| self.has_planners())?;
+        let at = shard.replicas.iter().position(|it| it.node == *node)?;
+        Some((at, shard.replicas[at].phase))
     }
 
     fn finish_split(&mut self, cx: &mut Context<'_>, id: GroupId) {
@@ -350,14 +379,6 @@ impl State {
     }
 }
 
-impl Shard {
-    fn loading_on(&self, node: &NodeName) -> Option<usize> {
-        self.replicas
-            .iter()
-            .position(|it| it.node == *node && matches!(it.phase, ReplicaPhase::Loading { .. }))
-    }
-}
-
 /// Gives a shard's replicas the phases that lead to `wanted`.
 fn reassign(shard: &mut Shard, wanted: &[NodeName], now: ClusterTime) {
     use ReplicaPhase::{Hosted, Leaving, Loading, Planned, Surplus};
@@ -375,7 +396,6 @@ fn reassign(shard: &mut Shard, wanted: &[NodeName], now: ClusterTime) {
         replica.phase = match (replica.phase, wanted.contains(&replica.node)) {
             (Hosted, false) => Surplus,
             (Surplus, true) => Hosted,
-
             (phase, _) => phase,
         };
     }

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_coord::{Replica, ReplicaPhase, Shard, State};
+use quorate_coord::{Command, Replica, ReplicaPhase, Shard, State};
 use quorate_replica::AppliedEntry;
-use quorate_types::{GroupName, NodeName, SLOTS, Slots};
+use quorate_types::{FeatureLevel, GroupName, NodeName, SLOTS, Slots};
 
 use super::{Verdict, Violation};
 
@@ -60,6 +60,36 @@ fn kept<'a>(state: &'a State, shard: &'a Shard) -> impl Iterator<Item = &'a Node
     shard.replicas.iter().filter(is_kept).map(|it| &it.node)
 }
 
+/// A node that stopped contending for a shard against its will, although it keeps its replica. It
+/// is not told, so the shard could stay without a leader beside a healthy copy.
+fn barred<'a>(
+    command: Option<&Command>,
+    before: &State,
+    state: &'a State,
+) -> Option<(&'a GroupName, &'a NodeName)> {
+    let shards = state.shards();
+    let mut replicas =
+        shards.flat_map(|(name, shard)| shard.replicas.iter().map(move |it| (name, &it.node)));
+    replicas.find(|(name, node)| {
+        state
+            .node(node)
+            .and_then(|it| it.session)
+            .is_some_and(|id| {
+                let contender = |state: &State| state.group(name)?.contenders.get(&id).cloned();
+                let was_leaving = before.shard(name).is_some_and(|shard| {
+                    let mut replicas = shard.replicas.iter();
+                    replicas.any(|it| it.node == **node && it.phase == ReplicaPhase::Leaving)
+                });
+                let withdrew =
+                    matches!(command, Some(Command::Withdraw { session, .. }) if session.id == id);
+                was_leaving
+                    && contender(before).is_some()
+                    && contender(state).is_none()
+                    && !withdrew
+            })
+    })
+}
+
 impl Replicas {
     fn update_floors(&mut self, state: &State) {
         self.floors.retain(|name, _| state.shard(name).is_some());
@@ -84,8 +114,15 @@ impl Replicas {
     /// An entry was committed, after which the state is this.
     ///
     /// # Errors
-    /// If a shard lost a replica too early, or slots have no shard or two.
-    pub fn on_committed(&mut self, entry: &AppliedEntry, before: &State, state: &State) -> Verdict {
+    /// If a shard lost a replica too early, a replica that stays cannot lead, or slots have no shard
+    /// or two.
+    pub fn on_committed(
+        &mut self,
+        entry: &AppliedEntry,
+        command: Option<&Command>,
+        before: &State,
+        state: &State,
+    ) -> Verdict {
         let broken = |what: String| {
             Err(Violation {
                 checker: "replicas_are_kept",
@@ -94,6 +131,12 @@ impl Replicas {
             })
         };
         self.update_floors(state);
+        // Level 2 is frozen.
+        if before.feature_level() >= FeatureLevel(3)
+            && let Some((shard, node)) = barred(command, before, state)
+        {
+            return broken(format!("{node} keeps {shard}, but can never lead it again"));
+        }
         if before.shards_changed_at() == state.shards_changed_at() {
             return Ok(());
         }

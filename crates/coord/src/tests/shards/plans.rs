@@ -92,27 +92,61 @@ fn retiring() -> Fleet {
 }
 
 #[test]
-fn replica_that_has_handed_over_keeps_its_data_and_returns_with_a_new_session() {
+fn replica_that_has_handed_over_leads_again_if_the_others_are_lost_before_the_next_plan() {
     let mut fleet = retiring();
-    fleet.react();
+    fleet.world.answer_all();
+    assert_ne!(
+        fleet.world.group("s/0000").holder(),
+        Some(fleet.sessions["a1"].id)
+    );
     fleet.lose("a2");
-    assert!(
-        !fleet.assigns(&["a1", "b1"]),
-        "its session would never contend again"
-    );
-    fleet.world.plans = true;
+    fleet.lose("b1");
+    assert!(!fleet.steps("a1", ReplicaStep::Remove));
+    assert!(fleet.steps("a1", ReplicaStep::Keep));
+    let a1 = fleet.sessions["a1"];
+    fleet.world.check("s/0000", Phase::Active, Some(a1));
+}
+
+#[test]
+fn leaving_replica_whose_node_restarts_between_two_plans_contends_and_is_retired_again() {
+    let mut fleet = retiring();
+    fleet.lose("a2");
+    fleet.lose("b1");
     fleet.lose("a1");
-    fleet.join("a3");
-    fleet.world.advance(2 * AWAY_MAX_MS);
-    assert!(
-        fleet.nodes_of("s/0000").contains(&"a1"),
-        "a3 has loaded nothing"
-    );
-    fleet.lose("a3");
     fleet.join("a1");
+    let a1 = fleet.sessions["a1"];
+    fleet.world.contend(a1, "s/0000");
+    fleet.world.check("s/0000", Phase::Active, Some(a1));
+    assert!(!fleet.steps("a1", ReplicaStep::Remove));
+    fleet.join("a2");
+    fleet.join("b1");
+    fleet.world.plans = true;
     fleet.settle();
-    assert_eq!(fleet.ready(&group("s/0000")), 2);
-    assert_eq!(fleet.hosted(), counts([("a1", 1), ("b1", 1)]));
+    assert_eq!(fleet.hosted(), counts([("a2", 1), ("b1", 1)]));
+}
+
+#[test]
+fn replica_that_has_handed_over_stops_contending_when_it_is_removed() {
+    let mut fleet = retiring();
+    assert!(!fleet.steps("a1", ReplicaStep::Remove), "it still leads");
+    fleet.world.answer_all();
+    assert!(fleet.steps("a1", ReplicaStep::Remove));
+    let contenders = &fleet.world.group("s/0000").contenders;
+    assert!(!contenders.contains_key(&fleet.sessions["a1"].id));
+    assert_eq!(fleet.nodes_of("s/0000"), ["a2", "b1"]);
+}
+
+#[test]
+fn plan_does_not_undo_the_own_withdrawal_of_a_leaving_replicas_node() {
+    let mut fleet = retiring();
+    let (session, groups) = (fleet.sessions["a1"], vec![group("s/0000")]);
+    done(&fleet.world.apply(Command::Withdraw { session, groups }));
+    assert!(!fleet.steps("a1", ReplicaStep::Retire));
+    fleet.lose("a2");
+    fleet.lose("b1");
+    assert!(!fleet.steps("a1", ReplicaStep::Keep));
+    fleet.world.answer_all();
+    fleet.world.check("s/0000", Phase::Vacant, None);
 }
 
 #[test]
