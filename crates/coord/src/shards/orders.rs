@@ -174,7 +174,11 @@ impl State {
             return Err(cannot(name, Message::ShardUnplaced));
         }
         let mut linked = self.shards.index.linked_to(name);
-        if shard.is_moving() || linked.any(|other| self.shards.moving.contains(&other)) {
+        // A pending placement may move the shard, and would call off its merge.
+        if shard.is_moving()
+            || linked.any(|other| self.shards.moving.contains(&other))
+            || self.awaits_placement(&shard.set)
+        {
             return Err(cannot(name, Message::ShardUnsettled));
         }
         Ok((id, Arc::clone(shard)))

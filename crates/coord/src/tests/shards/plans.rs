@@ -177,7 +177,7 @@ fn returning_host_gets_replicas_of_all_its_sets() {
             session: fleet.sessions["a1"],
             set: group("t"),
             loads: Vec::new(),
-        }))
+        }));
     };
     offer(&mut fleet);
     fleet.lose("a1");
@@ -232,4 +232,14 @@ fn merge_before_any_node_hosts_the_shards_does_not_block_their_placement() {
         fleet.settle();
         assert_eq!(fleet.hosted(), counts([("a1", 2)]));
     }
+}
+
+#[test]
+fn merge_is_refused_while_an_earlier_order_is_not_planned() {
+    let mut fleet = Fleet::new(&["a1", "a2", "b1"], 2);
+    fleet.world.plans = false;
+    done(&fleet.steer(ShardOrder::Drain { node: node("a1") }));
+    let shard = group("s/0000");
+    let refused = fleet.steer(ShardOrder::Merge { shard });
+    assert!(matches!(refused, Err(Rejection::CannotChangeShard { .. })));
 }
