@@ -1,6 +1,6 @@
 //! The sentences that people read. Reword them freely: they are never stored.
 
-use quorate_types::{AccessGrant, NodeAdmission, NodeName, OperationOrder, TransferMode};
+use quorate_types::{AccessGrant, Action, NodeAdmission, NodeName, OperationOrder, TransferMode};
 
 use crate::message::{Message as M, Quantity, StepEnd};
 
@@ -15,7 +15,8 @@ pub(crate) fn sentence(message: &M) -> String {
         M::Between { min, max } => format!("{min} to {max}"),
         M::AtMost { max } => format!("up to {max}"),
         M::AtLeast { min } => format!("at least {min}"),
-        M::OneOf { values } => values.join(", "),
+        M::ApprovableActions => Vec::from_iter(Action::approvable().map(Action::name)).join(", "),
+        M::ApproverRoles => "approver, operator, admin".into(),
         M::WaitingChangesLimit { max } => format!("up to {max}; reject some first"),
         M::ApprovalTimeLimit => "1 second to 30 days".into(),
         M::RetentionLimit => "an hour at least, or for good".into(),

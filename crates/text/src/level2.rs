@@ -16,7 +16,10 @@ pub(crate) fn sentence(message: &M) -> String {
         M::Between { min, max } => format!("{min} to {max}"),
         M::AtMost { max } => format!("up to {max}"),
         M::AtLeast { min } => format!("at least {min}"),
-        M::OneOf { values } => values.join(", "),
+        M::ApprovableActions => "delete-group, forced-transfer, drain, revoke-session, \
+                                 remove-member, reshape, change-access, operate"
+            .into(),
+        M::ApproverRoles => "approver, operator, admin".into(),
         M::WaitingChangesLimit { max } => format!("up to {max}; reject some first"),
         M::ApprovalTimeLimit => "1 second to 30 days".into(),
         M::RetentionLimit => "an hour at least, or for good".into(),

@@ -42,9 +42,9 @@ pub enum Message {
     AtLeast {
         min: u64,
     },
-    OneOf {
-        values: Vec<String>,
-    },
+    /// Without the list, which a later release may extend.
+    ApprovableActions,
+    ApproverRoles,
     WaitingChangesLimit {
         max: u64,
     },

@@ -146,15 +146,12 @@ impl ApprovalStore {
         rule: Option<ApprovalRule>,
     ) -> Result<bool, Rejection> {
         if !Action::approvable().any(|known| known == action) {
-            let values = Action::approvable()
-                .map(|it| it.name().to_owned())
-                .collect();
             return Err(Rejection::out_of_bounds(
                 Quantity::ApprovedAction,
                 Message::Verbatim {
                     value: action.to_string(),
                 },
-                Message::OneOf { values },
+                Message::ApprovableActions,
             ));
         }
         let Some(rule) = rule else {
@@ -171,13 +168,12 @@ impl ApprovalStore {
             ));
         }
         if matches!(rule.from, AccessRole::Viewer | AccessRole::Node) {
-            let values = ["approver", "operator", "admin"].map(str::to_owned).into();
             return Err(Rejection::out_of_bounds(
                 Quantity::ApproverRole,
                 Message::Verbatim {
                     value: rule.from.to_string(),
                 },
-                Message::OneOf { values },
+                Message::ApproverRoles,
             ));
         }
         Ok(self.rules.insert(action, rule) != Some(rule))
