@@ -1,14 +1,26 @@
 //! What servers tell the hosts of shards.
 
 use quorate_types::{Revision, SessionId, ShardSpec};
-use quorate_wire::api::{ApiErrorKind, CreateShards, HostShards, SessionKey, TakeShards};
+use quorate_wire::api::{
+    ApiError, ApiErrorKind, CreateShards, HostShards, SessionKey, ShardNews, TakeShards,
+};
 
 use crate::support::*;
 
-/// Released SDKs delete every shard that a successful answer does not list as hosted.
-#[tokio::test(flavor = "multi_thread")]
-async fn taking_shards_for_an_ended_or_unknown_session_is_an_error() {
-    let cluster = Cluster::start(3).await;
+async fn take(
+    cluster: &Cluster,
+    at: usize,
+    session: SessionKey,
+    known: Revision,
+) -> Result<ShardNews, ApiError> {
+    let client = cluster.client(at).await;
+    client
+        .take_shards(TakeShards { session, known }, PATIENCE)
+        .await
+}
+
+/// A node that hosts four shards, its session, and the revision that it knows.
+async fn host(cluster: &Cluster) -> (Node, SessionKey, Revision) {
     let leader = cluster.leader().await;
     eventually("the newest feature level", || {
         let level = cluster.server(leader).state().feature_level();
@@ -23,7 +35,7 @@ async fn taking_shards_for_an_ended_or_unknown_session_is_an_error() {
         spec: ShardSpec::default(),
     };
     client.create_shards(create, TIMEOUT).await.unwrap();
-    let mut node = Node::open(&client, "n1", 30_000).await;
+    let node = Node::open(&client, "n1", 30_000).await;
     let session = node.told.borrow().session.unwrap();
     let host = HostShards {
         mutation: mutation(),
@@ -32,21 +44,46 @@ async fn taking_shards_for_an_ended_or_unknown_session_is_an_error() {
         loads: Default::default(),
     };
     client.host_shards(host, TIMEOUT).await.unwrap();
-    let take = async |at, session, known| {
-        let client = cluster.client(at).await;
-        client
-            .take_shards(TakeShards { session, known }, PATIENCE)
-            .await
-    };
     let hosted = tokio::time::timeout(PATIENCE, async {
-        let mut news = take(leader, session, Revision::ZERO).await.unwrap();
+        let mut news = take(cluster, leader, session, Revision::ZERO)
+            .await
+            .unwrap();
         while news.count < 4 {
-            news = take(leader, session, news.revision).await.unwrap();
+            news = take(cluster, leader, session, news.revision).await.unwrap();
         }
         news.revision
     });
     let known = hosted.await.unwrap();
+    assert_eq!(client.list_warnings(TIMEOUT).await, Ok(Vec::new()));
+    (node, session, known)
+}
 
+/// Its list could omit a shard that the node has been given, and that the SDK would then delete.
+#[tokio::test(flavor = "multi_thread")]
+async fn server_that_may_lag_gives_no_list_of_shards() {
+    let mut cluster = Cluster::start(3).await;
+    let (_node, session, _) = host(&cluster).await;
+    cluster.converge().await;
+    let leader = cluster.leader().await;
+    let alone = (leader + 1) % 3;
+    cluster.kill(leader);
+    cluster.kill((leader + 2) % 3);
+    let not_yet_known = SessionKey {
+        id: SessionId(999),
+        ..session
+    };
+    let asked = [session, not_yet_known].map(|it| take(&cluster, alone, it, Revision::ZERO));
+    for answer in futures_util::future::join_all(asked).await {
+        assert_eq!(answer.unwrap_err().kind, ApiErrorKind::NoLeader);
+    }
+}
+
+/// Released SDKs delete every shard that a successful answer does not list as hosted.
+#[tokio::test(flavor = "multi_thread")]
+async fn taking_shards_for_an_ended_or_unknown_session_is_an_error() {
+    let cluster = Cluster::start(3).await;
+    let (mut node, session, known) = host(&cluster).await;
+    let leader = cluster.leader().await;
     node.close().await;
     eventually("the session's end", || {
         let state = cluster.server(leader).state();
@@ -62,7 +99,8 @@ async fn taking_shards_for_an_ended_or_unknown_session_is_an_error() {
         (session, Revision::ZERO),
         (unknown, Revision::ZERO),
     ];
-    let answers = (0..3).flat_map(|at| cases.map(|(session, known)| take(at, session, known)));
+    let answers =
+        (0..3).flat_map(|at| cases.map(|(session, known)| take(&cluster, at, session, known)));
     for answer in futures_util::future::join_all(answers).await {
         assert_eq!(answer.unwrap_err().kind, ApiErrorKind::UnknownSession);
     }
