@@ -181,7 +181,7 @@ impl State {
                 || host(node).is_none_or(|it| it.is_gone(spec, self.cluster_time))
         };
         is_enough
-            && !self.is_merging(id, shard)
+            && !self.is_pinned(id, shard)
             && to
                 .iter()
                 .all(|node| shard.wanted().any(|it| it == node) || may_get(node))
@@ -190,10 +190,14 @@ impl State {
                 .all(|node| to.contains(node) || may_lose(node))
     }
 
-    /// Whether a shard is either side of a merge.
-    pub(super) fn is_merging(&self, id: GroupId, shard: &Shard) -> bool {
-        let mut linked = self.shards.index.linked_to(&self.by_id(id).key.name);
-        shard.merges_into.is_some() || linked.any(|other| self.merges(other))
+    /// Whether a shard must stay on its nodes: it is either side of a merge, or the new half of a
+    /// split that has had no leader, from which other nodes could copy it.
+    pub(super) fn is_pinned(&self, id: GroupId, shard: &Shard) -> bool {
+        let group = self.by_id(id);
+        let mut linked = self.shards.index.linked_to(&group.key.name);
+        shard.merges_into.is_some()
+            || linked.any(|other| self.merges(other))
+            || shard.split_from.is_some() && !group.was_led()
     }
 
     /// The one step that is safe for a replica, if any.

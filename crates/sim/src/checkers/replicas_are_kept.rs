@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_coord::{Command, Replica, ReplicaPhase, Shard, State};
+use quorate_coord::{Command, Group, Replica, ReplicaPhase, Shard, State};
 use quorate_replica::AppliedEntry;
 use quorate_types::{FeatureLevel, GroupName, NodeName, SLOTS, Slots};
 
@@ -33,6 +33,10 @@ fn can_lead(state: &State, shard: &GroupName, node: &NodeName) -> bool {
     let group = state.group(shard).expect("a shard is a group");
     let contender = session.and_then(|session| group.contenders.get(&session));
     contender.is_some_and(|contender| !contender.withdrawing)
+}
+
+fn was_led(group: &Group) -> bool {
+    group.predecessor.is_some() || group.tenure.iter().any(|it| it.activated_at.is_some())
 }
 
 /// Whether a replica has the shard's data, and nobody told it to go.
@@ -160,6 +164,12 @@ impl Replicas {
             let left = leaders.count();
             if gone > 0 && left < self.floors[name] {
                 return broken(format!("{name} has {left} replicas left: {new:?}"));
+            }
+            let is_only_source = before.feature_level() >= FeatureLevel(3)
+                && old.split_from.is_some()
+                && state.group(name).is_some_and(|group| !was_led(group));
+            if is_only_source && old.wanted().ne(new.wanted()) {
+                return broken(format!("{name} moves before it was split off: {new:?}"));
             }
             self.gone += gone;
         }

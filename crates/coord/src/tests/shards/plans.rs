@@ -203,6 +203,40 @@ fn node_keeps_a_shard_until_it_has_split_the_upper_half_off() {
 }
 
 #[test]
+fn new_half_of_a_split_waits_for_its_lost_nodes_until_it_has_had_a_leader() {
+    let mut fleet = Fleet::new(&["a1", "b1"], 1);
+    fleet.lose("a1");
+    fleet.lose("b1");
+    let shard = group("s/0000");
+    done(&fleet.steer(ShardOrder::Split { shard }));
+    fleet.join("a2");
+    fleet.join("b2");
+    fleet.world.advance(2 * AWAY_MAX_MS);
+    assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b1"]);
+    assert!(
+        !fleet.takes(ShardAction::Assign {
+            shard: group("s/0001"),
+            from: Vec::from_iter(
+                fleet
+                    .world
+                    .state
+                    .shard(&group("s/0001"))
+                    .unwrap()
+                    .wanted()
+                    .cloned()
+            ),
+            to: vec![node("a2"), node("b2")],
+        })
+    );
+
+    fleet.join("a1");
+    fleet.world.advance(1_500);
+    fleet.world.contend(fleet.sessions["a1"], "s/0001");
+    fleet.world.advance(10);
+    assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b2"]);
+}
+
+#[test]
 fn order_survives_a_plan_that_did_not_see_it_and_a_restart() {
     let mut fleet = Fleet::new(&["a1", "a2", "b1"], 4);
     fleet.world.plans = false;
