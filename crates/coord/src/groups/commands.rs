@@ -312,7 +312,7 @@ impl State {
             match self.groups.derived.names.get(name).copied() {
                 Some(id) => {
                     if let Some(node) = &node {
-                        self.on_withdrawing(cx, id, node);
+                        self.stop_leaving(cx, id, node);
                     }
                     self.withdraw_one(cx, key, id);
                 }

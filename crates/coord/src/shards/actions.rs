@@ -288,7 +288,7 @@ impl State {
             Some(phase) => shard.replicas[at].phase = phase,
             None => drop(shard.replicas.remove(at)),
         });
-        if phase.is_none() {
+        if matches!(phase, None | Some(ReplicaPhase::Surplus)) {
             // The node can get the shard again.
             self.request_placement(cx, &set, Trigger::Hosts);
             self.finish_split(cx, id);
@@ -296,27 +296,28 @@ impl State {
         true
     }
 
-    /// A node contends for a group. If that is a shard which it was loading, it has caught up. If
-    /// its replica was leaving, the node has restarted, and has to be retired again.
+    /// A node contends for a group. If that is a shard which it was loading, it has caught up.
     ///
     /// This cannot wait for the planner: the node may be elected at once and take writes, and a
     /// replica that counts as loading may be dropped.
     pub(crate) fn on_contending(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        let (at, phase) = match self.planned_replica(id, node) {
-            Some((at, ReplicaPhase::Loading { .. })) => (at, ReplicaPhase::Hosted),
-            Some((at, ReplicaPhase::Leaving)) => (at, ReplicaPhase::Surplus),
-            _ => return,
-        };
-        self.edit_shard(cx, id, |shard| shard.replicas[at].phase = phase);
-        self.finish_split(cx, id);
+        self.stop_leaving(cx, id, node);
+        if let Some((at, ReplicaPhase::Loading { .. })) = self.planned_replica(id, node) {
+            self.edit_shard(cx, id, |shard| {
+                shard.replicas[at].phase = ReplicaPhase::Hosted;
+            });
+            self.finish_split(cx, id);
+        }
     }
 
-    /// A node withdraws from a group by itself, which no plan may undo.
-    pub(crate) fn on_withdrawing(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
+    /// Makes a leaving replica surplus again, because its node contends or withdraws by itself.
+    /// Otherwise `Keep` could undo the node's own withdrawal.
+    pub(crate) fn stop_leaving(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
         if let Some((at, ReplicaPhase::Leaving)) = self.planned_replica(id, node) {
             self.edit_shard(cx, id, |shard| {
                 shard.replicas[at].phase = ReplicaPhase::Surplus;
             });
+            self.request_placement(cx, &self.shards.shards[&id].set.clone(), Trigger::Hosts);
         }
     }
 
@@ -377,6 +378,7 @@ impl State {
         let is_stuck = shard.wanted().next().is_none() || shard.wanted().any(is_lost);
         let is_due = shard.merges_into.is_some() && is_stuck;
         if is_due {
+            self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);
             self.edit_shard(cx, id, |shard| shard.merges_into = None);
         }
         is_due

@@ -316,6 +316,7 @@ impl State {
         let lower = shard.merges_into.clone();
         let lower = lower.ok_or_else(|| cannot(name, Message::NotMerging))?;
         let (lower, slots) = (self.find_shard(&lower)?.0, shard.slots);
+        let set = shard.set.clone();
         let leads = |id| {
             let group = self.by_id(id);
             group.phase == Phase::Active && group.holder() == Some(key.id)
@@ -327,6 +328,10 @@ impl State {
         self.edit_shard(cx, lower, |shard| shard.slots.to = slots.to);
         // Its leadership may move again.
         cx.dirty.insert(lower);
+        if self.has_planners() {
+            // Placements during the merge have left it out.
+            self.request_placement(cx, &set, Trigger::Hosts);
+        }
         Self::done()
     }
 }

@@ -277,3 +277,25 @@ fn merge_is_refused_while_an_earlier_order_is_not_planned() {
     let refused = fleet.steer(ShardOrder::Merge { shard });
     assert!(matches!(refused, Err(Rejection::CannotChangeShard { .. })));
 }
+
+#[test]
+fn shard_gets_the_replicas_that_were_ordered_while_it_merged() {
+    let mut fleet = Fleet::new(&["a1", "b1"], 2);
+    let shard = group("s/0000");
+    done(&fleet.steer(ShardOrder::Merge { shard }));
+    fleet.join("c1");
+    let spec = ShardSpec {
+        replicas: 3,
+        ..spec()
+    };
+    let set = group("s");
+    done(&fleet.steer(ShardOrder::Change { set, spec }));
+    fleet.settle();
+    let holder = fleet.world.group("s/0000").holder();
+    let mut sessions = fleet.sessions.values().copied();
+    let session = sessions.find(|it| Some(it.id) == holder).unwrap();
+    let shard = group("s/0001");
+    done(&fleet.world.apply(Command::ShardMerged { session, shard }));
+    fleet.settle();
+    assert_eq!(fleet.hosted(), counts([("a1", 1), ("b1", 1), ("c1", 1)]));
+}
