@@ -12,3 +12,9 @@ pub(crate) mod snapshot;
 pub(crate) mod step;
 pub(crate) mod watchdog;
 pub(crate) mod writer;
+
+/// Gives the calling thread about a quarter of another thread's time when processors are short.
+fn lower_priority() {
+    // On Linux this concerns one thread alone. Where it is forbidden, requests only wait longer.
+    let _ = rustix::process::nice(5);
+}

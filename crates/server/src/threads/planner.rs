@@ -19,6 +19,7 @@ pub(crate) fn spawn(inbox: Arc<Inbox>, metrics: Arc<Metrics>) -> std::io::Result
     std::thread::Builder::new()
         .name("quorate-planner".to_owned())
         .spawn(move || {
+            super::lower_priority();
             for request in requests {
                 inbox.push(Input::Planned(run(&request, &metrics)));
             }

@@ -18,9 +18,6 @@ use crate::stop::{ErrorChain, Stop, StopReason};
 use crate::threads::inbox::Inbox;
 use crate::threads::record::Recorder;
 
-/// How far it stands behind the other threads when processors are short: it gets a quarter of
-/// their time then. Encoding a million groups keeps a processor busy for seconds.
-const NICENESS: i32 = 5;
 /// Bytes of a snapshot file in one message.
 const CHUNK_BYTES: usize = 256 * 1024;
 
@@ -75,9 +72,8 @@ pub(crate) fn spawn(
         .name("quorate-snapshot".to_owned())
         .spawn(move || {
             let _guard = worker.stop.guard("snapshot");
-            // On Linux this concerns the calling thread alone. Where it is forbidden, snapshots are only
-            // less considerate.
-            let _ = rustix::process::nice(NICENESS);
+            // Encoding a million groups keeps a processor busy for seconds.
+            super::lower_priority();
             if let Err(error) = worker.run(&receiver) {
                 worker.stop.leave(StopReason::Storage(Arc::new(error)));
             }
