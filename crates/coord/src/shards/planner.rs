@@ -73,17 +73,7 @@ fn placement_due(state: &State, set: &GroupName) -> Option<ClusterTime> {
         .values()
         .filter(|it| it.sets.contains(set));
     let gone = hosts.filter_map(|host| host.gone_at(spec));
-    let changes = gone.chain(halves_led_at(state, set));
-    requested.chain(changes.filter(|at| *at > placed_at)).min()
-}
-
-/// Just after the new half of each split got its leader. From then on, gone nodes can be replaced.
-fn halves_led_at(state: &State, set: &GroupName) -> impl Iterator<Item = ClusterTime> {
-    state.shards.index.all_linked().filter_map(move |id| {
-        let shard = &state.shards.shards[&id];
-        let led_at = state.by_id(id).tenure.as_ref()?.activated_at?;
-        (shard.set == *set && shard.split_from.is_some()).then(|| led_at.plus_ms(1))
-    })
+    requested.chain(gone.filter(|at| *at > placed_at)).min()
 }
 
 /// The hosts of a set in the order of their names, as placement sees them.

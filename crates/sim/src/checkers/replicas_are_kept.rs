@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_coord::{Command, Group, Replica, ReplicaPhase, Shard, State};
+use quorate_coord::{Command, Replica, ReplicaPhase, Shard, State};
 use quorate_replica::AppliedEntry;
 use quorate_types::{FeatureLevel, GroupName, NodeName, SLOTS, Slots};
 
@@ -35,8 +35,14 @@ fn can_lead(state: &State, shard: &GroupName, node: &NodeName) -> bool {
     contender.is_some_and(|contender| !contender.withdrawing)
 }
 
-fn was_led(group: &Group) -> bool {
-    group.predecessor.is_some() || group.tenure.iter().any(|it| it.activated_at.is_some())
+/// Whether a shard's data is only in the one that it splits from, on nodes that no operator has
+/// given up.
+fn is_unsplit(state: &State, shard: &Shard) -> bool {
+    let mut phases = shard.replicas.iter().map(|it| it.phase);
+    let mut hosts = state.shard_hosts().filter(|(_, host)| !host.is_drained);
+    shard.split_from.is_some()
+        && phases.all(|phase| matches!(phase, ReplicaPhase::Loading { .. }))
+        && hosts.any(|(node, _)| shard.wanted().any(|it| it == node))
 }
 
 /// Whether a replica has the shard's data, and nobody told it to go.
@@ -136,9 +142,8 @@ impl Replicas {
         };
         self.update_floors(state);
         // Level 2 is frozen.
-        if before.feature_level() >= FeatureLevel(3)
-            && let Some((shard, node)) = barred(command, before, state)
-        {
+        let has_planners = before.feature_level() >= FeatureLevel(3);
+        if has_planners && let Some((shard, node)) = barred(command, before, state) {
             return broken(format!("{node} keeps {shard}, but can never lead it again"));
         }
         if before.shards_changed_at() == state.shards_changed_at() {
@@ -165,10 +170,7 @@ impl Replicas {
             if gone > 0 && left < self.floors[name] {
                 return broken(format!("{name} has {left} replicas left: {new:?}"));
             }
-            let is_only_source = before.feature_level() >= FeatureLevel(3)
-                && old.split_from.is_some()
-                && state.group(name).is_some_and(|group| !was_led(group));
-            if is_only_source && old.wanted().ne(new.wanted()) {
+            if has_planners && is_unsplit(before, old) && old.wanted().ne(new.wanted()) {
                 return broken(format!("{name} moves before it was split off: {new:?}"));
             }
             self.gone += gone;

@@ -202,8 +202,8 @@ fn node_keeps_a_shard_until_it_has_split_the_upper_half_off() {
     assert!(fleet.steps("a1", ReplicaStep::Retire));
 }
 
-#[test]
-fn new_half_of_a_split_waits_for_its_lost_nodes_until_it_has_had_a_leader() {
+/// A split whose nodes a1 and b1 are gone, beside the empty nodes a2 and b2.
+fn split_on_gone_nodes() -> Fleet {
     let mut fleet = Fleet::new(&["a1", "b1"], 1);
     fleet.lose("a1");
     fleet.lose("b1");
@@ -213,6 +213,22 @@ fn new_half_of_a_split_waits_for_its_lost_nodes_until_it_has_had_a_leader() {
     fleet.join("b2");
     fleet.world.advance(2 * AWAY_MAX_MS);
     assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b1"]);
+    fleet
+}
+
+#[test]
+fn new_half_of_a_split_stops_waiting_for_nodes_that_are_drained() {
+    let mut fleet = split_on_gone_nodes();
+    for name in ["a1", "b1"] {
+        done(&fleet.steer(ShardOrder::Drain { node: node(name) }));
+    }
+    fleet.settle();
+    assert_eq!(fleet.hosted(), counts([("a2", 2), ("b2", 2)]));
+}
+
+#[test]
+fn new_half_of_a_split_waits_for_gone_nodes_until_one_has_split_it_off() {
+    let mut fleet = split_on_gone_nodes();
     assert!(
         !fleet.takes(ShardAction::Assign {
             shard: group("s/0001"),
@@ -232,7 +248,7 @@ fn new_half_of_a_split_waits_for_its_lost_nodes_until_it_has_had_a_leader() {
     fleet.join("a1");
     fleet.world.advance(1_500);
     fleet.world.contend(fleet.sessions["a1"], "s/0001");
-    fleet.world.advance(10);
+    fleet.world.advance(1_500);
     assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b2"]);
 }
 
