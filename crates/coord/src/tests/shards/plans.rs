@@ -315,3 +315,20 @@ fn shard_gets_the_replicas_that_were_ordered_while_it_merged() {
     fleet.settle();
     assert_eq!(fleet.hosted(), counts([("a1", 1), ("b1", 1), ("c1", 1)]));
 }
+
+#[test]
+fn half_that_was_split_off_is_never_new_although_nobody_has_led_it() {
+    let mut fleet = Fleet::new(&["a1"], 1);
+    let a1 = fleet.sessions["a1"];
+    done(&fleet.world.apply(Command::AdmitNode {
+        node: node("a1"),
+        admission: NodeAdmission::Cordoned,
+    }));
+    let shard = group("s/0000");
+    done(&fleet.steer(ShardOrder::Split { shard }));
+    fleet.world.contend(a1, "s/0001");
+    fleet.world.check("s/0001", Phase::Vacant, None);
+    let told = fleet.world.state.shards_for(a1, Revision::ZERO).unwrap();
+    let half = &told.hosted[1];
+    assert_eq!((&half.split_from, half.is_new), (&None, false));
+}
