@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_types::{
-    ClusterTime, GroupName, NodeAdmission, NodeName, Phase, Revision, TransferMode,
+    ClusterTime, ElectionPolicy, GroupName, NodeAdmission, NodeName, Phase, Revision, TransferMode,
 };
 use serde::{Deserialize, Serialize};
 
@@ -43,7 +43,7 @@ pub enum ShardAction {
         /// The shard that is to end.
         shard: GroupName,
     },
-    /// Calls off a merge because one of its nodes is lost.
+    /// Calls off a merge because one of its nodes is lost, or they are too few to elect a leader.
     CancelMerge {
         /// The shard that was to end.
         shard: GroupName,
@@ -381,8 +381,12 @@ impl State {
                 .get(node)
                 .is_some_and(|it| it.is_lost(spec, self.cluster_time))
         };
-        // Level 2 accepts a merge of shards that no node hosts.
-        let is_stuck = shard.wanted().next().is_none() || shard.wanted().any(is_lost);
+        // With fewer replicas nobody can be elected, and a merging shard gets no more.
+        let needed = match spec.group.policy {
+            ElectionPolicy::Freshest { answers_min } => answers_min.unwrap_or(1),
+            ElectionPolicy::Priority => 1,
+        };
+        let is_stuck = shard.wanted().count() < needed as usize || shard.wanted().any(is_lost);
         let is_due = shard.merges_into.is_some() && is_stuck;
         if is_due {
             self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);

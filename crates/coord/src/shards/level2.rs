@@ -65,15 +65,13 @@ impl State {
         set.expect("the caller knows the set").plan_by(at);
     }
 
-    /// Hands scheduled placements to the planner when the level rises.
+    /// Hands all sets to the planner when the level rises: also those without a timer, because
+    /// level 2 may have left a shard short of replicas.
     pub(crate) fn retire_level2_timers(&mut self, cx: &mut Context<'_>) {
         let store = Arc::make_mut(&mut self.shards);
         store.stuck_at = None;
-        let sets = store.sets.iter_mut();
-        let scheduled: Vec<_> = sets
-            .filter_map(|(name, set)| set.plan_at.take().map(|_| name.clone()))
-            .collect();
-        for set in scheduled {
+        store.sets.values_mut().for_each(|set| set.plan_at = None);
+        for set in Vec::from_iter(store.sets.keys().cloned()) {
             self.request_placement(cx, &set, Trigger::Hosts);
         }
     }

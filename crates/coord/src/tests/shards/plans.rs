@@ -294,9 +294,8 @@ fn merge_is_refused_while_an_earlier_order_is_not_planned() {
     assert!(matches!(refused, Err(Rejection::CannotChangeShard { .. })));
 }
 
-#[test]
-fn shard_gets_the_replicas_that_were_ordered_while_it_merged() {
-    let mut fleet = Fleet::new(&["a1", "b1"], 2);
+fn raise_replicas_during_a_merge(level: u32) {
+    let mut fleet = Fleet::at_level(level, &["a1", "b1"], 2);
     let shard = group("s/0000");
     done(&fleet.steer(ShardOrder::Merge { shard }));
     fleet.join("c1");
@@ -312,8 +311,32 @@ fn shard_gets_the_replicas_that_were_ordered_while_it_merged() {
     let session = sessions.find(|it| Some(it.id) == holder).unwrap();
     let shard = group("s/0001");
     done(&fleet.world.apply(Command::ShardMerged { session, shard }));
+    if level < 3 {
+        fleet.world.raise(3);
+    }
     fleet.settle();
     assert_eq!(fleet.hosted(), counts([("a1", 1), ("b1", 1), ("c1", 1)]));
+}
+
+#[test]
+fn shard_gets_the_replicas_that_were_ordered_while_it_merged() {
+    raise_replicas_during_a_merge(2);
+    raise_replicas_during_a_merge(3);
+}
+
+#[test]
+fn merge_is_called_off_if_its_replicas_are_too_few_to_elect_a_leader() {
+    let mut fleet = Fleet::new(&["a1"], 2);
+    let (set, mut spec) = (group("s"), spec());
+    spec.group.policy = ElectionPolicy::Freshest {
+        answers_min: Some(2),
+    };
+    done(&fleet.steer(ShardOrder::Change { set, spec }));
+    let shard = group("s/0000");
+    done(&fleet.steer(ShardOrder::Merge { shard }));
+    fleet.join("b1");
+    fleet.world.advance(1_500);
+    assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b1"]);
 }
 
 #[test]
