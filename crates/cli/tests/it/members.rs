@@ -366,6 +366,24 @@ fn a_joined_member_restarts_from_its_own_directory_and_an_empty_one_is_refused()
 }
 
 #[test]
+fn recovery_is_refused_while_a_member_runs_that_only_the_dropped_entries_name() {
+    let mut all = Growing::start(1);
+    let name = all.join(&[]);
+    all.wait_caught_up(&name);
+    let first = all.cluster.endpoint(0);
+    // A linearizable read makes sure that this server has the change.
+    run(quorate().args(["--endpoints", &first, "group", "list"])).ok();
+    (0..3).for_each(|at| all.cluster.kill_server(at));
+    run(quorate()
+        .args(["--endpoints", &first, "recover", "--stop-before", "2"])
+        .args(["--i-accept-data-loss", "--data-dir"])
+        .arg(all.cluster.data_dir(0))
+        .arg("--out")
+        .arg(all.cluster.directory().join("saved")))
+    .fails(4, "(`n4`) of this cluster is still running");
+}
+
+#[test]
 fn a_server_that_was_away_follows_members_that_it_never_heard_of() {
     let mut all = Growing::start(1);
     all.cluster.kill_server(0);

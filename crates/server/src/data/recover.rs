@@ -5,7 +5,7 @@
 //! after the last known commit were acknowledged. Entries that only they held are lost. A recovery
 //! can stop before an entry, but never skips one: later entries depend on its effects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
@@ -121,10 +121,11 @@ impl Rescued {
             .map(boot::decode_record)
             .collect::<Result<Vec<_>, _>>()?;
         entries.retain(|entry| entry.index > meta.last.index);
-        let dropped = match stop_before {
-            Some(index) => Dropped::of(&split_off(&mut entries, meta.last.index, index)?),
-            None => None,
+        let tail = match stop_before {
+            Some(index) => split_off(&mut entries, meta.last.index, index)?,
+            None => Vec::new(),
         };
+        let dropped = Dropped::of(&tail);
         for entry in &entries {
             catch_unwind(AssertUnwindSafe(|| apply(entry, &mut meta, &mut state)))
                 .map_err(|_| BootError::ApplyPanicked(EntryLabel::of(entry)))?;
@@ -133,11 +134,7 @@ impl Rescued {
             // Another server may have applied these entries, and told their sessions to lead.
             state.delay_granting(dropped.ttl_ms_longest);
         }
-        let members = meta.configuration.members.values();
-        let client_addresses = members
-            .map(|member| member.client_address.clone())
-            .filter(|address| !address.is_empty())
-            .collect();
+        let client_addresses = client_addresses(&meta.configuration, &tail);
         let saved = Saved::of(
             SnapshotMeta {
                 last: meta.last,
@@ -188,6 +185,18 @@ impl Rescued {
     pub fn mark(&mut self) -> Result<(), StorageError> {
         self.data_dir.mark_recovered(LogIndex(self.summary.index))
     }
+}
+
+/// Includes members that the dropped entries add: they may still be running as the old cluster.
+fn client_addresses(kept: &Configuration, dropped: &[Entry<Envelope>]) -> Vec<String> {
+    let later = dropped.iter().filter_map(|entry| match &entry.body {
+        Body::Configuration(configuration) => Some(&configuration.members),
+        _ => None,
+    });
+    let members = later.chain([&kept.members]).flat_map(|it| it.values());
+    let addresses = members.map(|member| member.client_address.clone());
+    let addresses: BTreeSet<_> = addresses.filter(|it| !it.is_empty()).collect();
+    addresses.into_iter().collect()
 }
 
 /// Removes and returns the entries from `index` on. `entries` follow the entry `snapshot`.
