@@ -377,7 +377,7 @@ impl State {
                 created: group.key.created,
                 slots: shard.slots,
                 nodes: told.map(|replica| replica.node.clone()).collect(),
-                is_new: !group.was_led() && self.began_empty(id, shard),
+                is_new: shard.split_from.is_none() && !group.was_led(),
                 loads: matches!(own.phase, ReplicaPhase::Loading { .. }),
                 split_from: shard.split_from.clone(),
                 merges_into: shard.merges_into.clone(),
@@ -389,12 +389,6 @@ impl State {
             count: self.shards.index.told(node),
             revision: self.shards.changed_at,
         })
-    }
-
-    /// Whether a shard was created with its set, and not split off another, whose data it has.
-    fn began_empty(&self, id: GroupId, shard: &Shard) -> bool {
-        let first = self.group(&orders::shard_name(&shard.set, 0));
-        first.is_some_and(|first| first.key.created == self.by_id(id).key.created)
     }
 
     /// When the last change of any shard was.

@@ -181,7 +181,7 @@ impl State {
                 || host(node).is_none_or(|it| it.is_gone(spec, self.cluster_time))
         };
         is_enough
-            && !self.is_pinned(id, shard)
+            && !self.is_merging(id, shard)
             && to
                 .iter()
                 .all(|node| shard.wanted().any(|it| it == node) || may_get(node))
@@ -190,16 +190,10 @@ impl State {
                 .all(|node| to.contains(node) || may_lose(node))
     }
 
-    /// Whether a shard must stay on its nodes: it is either side of a merge, or a new half that no
-    /// node has split off yet, so that others have nowhere to copy it from. An operator ends that
-    /// wait by draining its nodes.
-    pub(super) fn is_pinned(&self, id: GroupId, shard: &Shard) -> bool {
+    /// Whether a shard is either side of a merge.
+    pub(super) fn is_merging(&self, id: GroupId, shard: &Shard) -> bool {
         let mut linked = self.shards.index.linked_to(&self.by_id(id).key.name);
-        let is_awaited = |node| self.shards.hosts.get(node).is_some_and(|it| !it.is_drained);
-        let awaits_split = shard.split_from.is_some()
-            && !shard.replicas.iter().any(has_data)
-            && shard.wanted().any(is_awaited);
-        awaits_split || shard.merges_into.is_some() || linked.any(|other| self.merges(other))
+        shard.merges_into.is_some() || linked.any(|other| self.merges(other))
     }
 
     /// The one step that is safe for a replica, if any.
@@ -344,13 +338,8 @@ impl State {
 
     fn finish_split(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let shard = &self.shards.shards[&id];
-        if shard.split_from.is_none() {
-            return;
-        }
-        let is_finished = !shard.is_moving();
-        // Once one node has split it off, those that are gone can be replaced.
-        self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);
-        if is_finished {
+        if shard.split_from.is_some() && !shard.is_moving() {
+            self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);
             self.edit_shard(cx, id, |shard| shard.split_from = None);
         }
     }
@@ -396,14 +385,10 @@ impl State {
     }
 }
 
-fn has_data(replica: &Replica) -> bool {
-    use ReplicaPhase::{Hosted, Leaving, Surplus};
-    matches!(replica.phase, Hosted | Surplus | Leaving)
-}
-
 /// Gives a shard's replicas the phases that lead to `wanted`.
 fn reassign(shard: &mut Shard, wanted: &[NodeName], now: ClusterTime) {
-    use ReplicaPhase::{Hosted, Loading, Planned, Surplus};
+    use ReplicaPhase::{Hosted, Leaving, Loading, Planned, Surplus};
+    let has_data = |replica: &Replica| matches!(replica.phase, Hosted | Surplus | Leaving);
     // An empty shard has nothing to copy, so its replicas need not queue.
     let phase = if shard.replicas.iter().any(has_data) {
         Planned

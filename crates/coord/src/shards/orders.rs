@@ -336,6 +336,6 @@ impl State {
     }
 }
 
-pub(super) fn shard_name(set: &GroupName, number: u32) -> GroupName {
+fn shard_name(set: &GroupName, number: u32) -> GroupName {
     GroupName::new(&format!("{set}/{number:04}")).expect("the set's name leaves room for it")
 }

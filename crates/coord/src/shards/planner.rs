@@ -128,7 +128,7 @@ fn assignments(
 ) -> Vec<ShardAction> {
     let shards = state.shards.shards.iter();
     let shards: Vec<_> = shards
-        .filter(|(id, it)| it.set == *set && !state.is_pinned(**id, it))
+        .filter(|(id, it)| it.set == *set && !state.is_merging(**id, it))
         .collect();
     let placed = shards.iter().map(|(_, shard)| {
         let on = |is: fn(&Replica) -> bool| {

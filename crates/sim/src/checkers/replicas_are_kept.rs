@@ -35,16 +35,6 @@ fn can_lead(state: &State, shard: &GroupName, node: &NodeName) -> bool {
     contender.is_some_and(|contender| !contender.withdrawing)
 }
 
-/// Whether a shard's data is only in the one that it splits from, on nodes that no operator has
-/// given up.
-fn is_unsplit(state: &State, shard: &Shard) -> bool {
-    let mut phases = shard.replicas.iter().map(|it| it.phase);
-    let mut hosts = state.shard_hosts().filter(|(_, host)| !host.is_drained);
-    shard.split_from.is_some()
-        && phases.all(|phase| matches!(phase, ReplicaPhase::Loading { .. }))
-        && hosts.any(|(node, _)| shard.wanted().any(|it| it == node))
-}
-
 /// Whether a replica has the shard's data, and nobody told it to go.
 fn has_data(shard: &Shard, replica: &Replica) -> bool {
     match replica.phase {
@@ -142,8 +132,9 @@ impl Replicas {
         };
         self.update_floors(state);
         // Level 2 is frozen.
-        let has_planners = before.feature_level() >= FeatureLevel(3);
-        if has_planners && let Some((shard, node)) = barred(command, before, state) {
+        if before.feature_level() >= FeatureLevel(3)
+            && let Some((shard, node)) = barred(command, before, state)
+        {
             return broken(format!("{node} keeps {shard}, but can never lead it again"));
         }
         if before.shards_changed_at() == state.shards_changed_at() {
@@ -169,9 +160,6 @@ impl Replicas {
             let left = leaders.count();
             if gone > 0 && left < self.floors[name] {
                 return broken(format!("{name} has {left} replicas left: {new:?}"));
-            }
-            if has_planners && is_unsplit(before, old) && old.wanted().ne(new.wanted()) {
-                return broken(format!("{name} moves before it was split off: {new:?}"));
             }
             self.gone += gone;
         }

@@ -202,56 +202,6 @@ fn node_keeps_a_shard_until_it_has_split_the_upper_half_off() {
     assert!(fleet.steps("a1", ReplicaStep::Retire));
 }
 
-/// A split whose nodes a1 and b1 are gone, beside the empty nodes a2 and b2.
-fn split_on_gone_nodes() -> Fleet {
-    let mut fleet = Fleet::new(&["a1", "b1"], 1);
-    fleet.lose("a1");
-    fleet.lose("b1");
-    let shard = group("s/0000");
-    done(&fleet.steer(ShardOrder::Split { shard }));
-    fleet.join("a2");
-    fleet.join("b2");
-    fleet.world.advance(2 * AWAY_MAX_MS);
-    assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b1"]);
-    fleet
-}
-
-#[test]
-fn new_half_of_a_split_stops_waiting_for_nodes_that_are_drained() {
-    let mut fleet = split_on_gone_nodes();
-    for name in ["a1", "b1"] {
-        done(&fleet.steer(ShardOrder::Drain { node: node(name) }));
-    }
-    fleet.settle();
-    assert_eq!(fleet.hosted(), counts([("a2", 2), ("b2", 2)]));
-}
-
-#[test]
-fn new_half_of_a_split_waits_for_gone_nodes_until_one_has_split_it_off() {
-    let mut fleet = split_on_gone_nodes();
-    assert!(
-        !fleet.takes(ShardAction::Assign {
-            shard: group("s/0001"),
-            from: Vec::from_iter(
-                fleet
-                    .world
-                    .state
-                    .shard(&group("s/0001"))
-                    .unwrap()
-                    .wanted()
-                    .cloned()
-            ),
-            to: vec![node("a2"), node("b2")],
-        })
-    );
-
-    fleet.join("a1");
-    fleet.world.advance(1_500);
-    fleet.world.contend(fleet.sessions["a1"], "s/0001");
-    fleet.world.advance(1_500);
-    assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b2"]);
-}
-
 #[test]
 fn order_survives_a_plan_that_did_not_see_it_and_a_restart() {
     let mut fleet = Fleet::new(&["a1", "a2", "b1"], 4);
@@ -337,21 +287,4 @@ fn merge_is_called_off_if_its_replicas_are_too_few_to_elect_a_leader() {
     fleet.join("b1");
     fleet.world.advance(1_500);
     assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b1"]);
-}
-
-#[test]
-fn half_that_was_split_off_is_never_new_although_nobody_has_led_it() {
-    let mut fleet = Fleet::new(&["a1"], 1);
-    let a1 = fleet.sessions["a1"];
-    done(&fleet.world.apply(Command::AdmitNode {
-        node: node("a1"),
-        admission: NodeAdmission::Cordoned,
-    }));
-    let shard = group("s/0000");
-    done(&fleet.steer(ShardOrder::Split { shard }));
-    fleet.world.contend(a1, "s/0001");
-    fleet.world.check("s/0001", Phase::Vacant, None);
-    let told = fleet.world.state.shards_for(a1, Revision::ZERO).unwrap();
-    let half = &told.hosted[1];
-    assert_eq!((&half.split_from, half.is_new), (&None, false));
 }
