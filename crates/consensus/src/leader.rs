@@ -419,10 +419,10 @@ impl<C: Payload> Consensus<C> {
 
     pub(crate) fn send_heartbeat(&mut self, now: Time, to: ReplicaId, out: &mut Vec<Output<C>>) {
         let (term, commit) = (self.hard_state.term, self.commit);
-        let held = if self.configuration().witnesses.is_empty() {
-            LogIndex::ZERO
-        } else {
+        let held = if self.may_have_witnesses() {
             self.needless_to(to)
+        } else {
+            LogIndex::ZERO
         };
         let Some(leading) = &mut self.leading else {
             return;

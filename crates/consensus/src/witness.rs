@@ -34,12 +34,18 @@ impl<C: Payload> Consensus<C> {
     /// what a witness may need for that.
     #[must_use]
     pub fn droppable(&self) -> LogIndex {
-        let has_witnesses = self.is_witness() || !self.configuration().witnesses.is_empty();
+        let has_witnesses = self.is_witness() || self.may_have_witnesses();
         match &self.leading {
             _ if !has_witnesses => self.commit,
             Some(_) => self.needless_to(self.config.id),
             None => self.commit.min(self.held),
         }
+    }
+
+    /// Whether a configuration that may still be in force has witnesses.
+    pub(crate) fn may_have_witnesses(&self) -> bool {
+        let mut in_force = self.history.from(self.commit);
+        in_force.any(|by| !by.witnesses.is_empty())
     }
 
     /// How many committed entries this witness keeps because some member may lack them.
@@ -84,7 +90,8 @@ impl<C: Payload> Consensus<C> {
             // No such member: nobody lacks anything.
             least.map_or(self.commit, |(held, _)| held.min(self.commit))
         };
-        if self.history.newest().is_witness(to) {
+        // A witness still votes while its removal is not committed.
+        if self.starts_as_witness(to) {
             by_all(false)
         } else {
             by_all(false).max(by_all(true))

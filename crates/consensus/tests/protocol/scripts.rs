@@ -102,6 +102,7 @@ scripts! {
     change_waits_for_own_term,
     witness_never_stands,
     witness_keeps_the_log,
+    witness_keeps_the_log_while_it_is_removed,
     witness_starts_late,
     witness_that_was_away_is_sent_the_log,
     adoption_under_a_change,
