@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use quorate_coord::{NodeSpec, ReplicaPhase, Shard, State};
-use quorate_types::{GroupName, OperationNumber, ShardSpec};
+use quorate_types::{FeatureLevel, GroupName, OperationNumber, ShardSpec};
 
 use super::{Verdict, Violation};
 
@@ -19,11 +19,20 @@ pub struct Endings {
     pub shards_at_raise: u64,
     /// Operations that were running then.
     pub operations_at_raise: u64,
+    /// Shards that took over another at level 2. That level is frozen, and forgets the replicas that
+    /// were ordered during the merge; raising it repairs them.
+    merged_at_level2: BTreeSet<GroupName>,
 }
 
 impl Endings {
     /// Counts the work that has to continue under a higher feature level.
     pub fn on_committed(&mut self, before: &State, after: &State) {
+        if after.feature_level() >= FeatureLevel(3) {
+            self.merged_at_level2.clear();
+        } else if after.shards_changed_at() > before.shards_changed_at() {
+            let ended = before.shards().filter(|(name, _)| after.shard(name).is_none());
+            (self.merged_at_level2).extend(ended.filter_map(|(_, it)| it.merges_into.clone()));
+        }
         if after.feature_level() > before.feature_level() {
             self.shards_at_raise += before.shards().filter(|(_, it)| it.is_moving()).count() as u64;
             self.operations_at_raise +=
@@ -56,7 +65,9 @@ impl Endings {
                     .replicas
                     .iter()
                     .all(|it| it.phase == ReplicaPhase::Hosted);
-                let rests = is_hosted && shard.merges_into.is_none() && expected.contains(&copies);
+                let is_complete = expected.contains(&copies)
+                    || self.merged_at_level2.contains(name) && copies == shard.replicas.len();
+                let rests = is_hosted && shard.merges_into.is_none() && is_complete;
                 if !rests && !waits_for_full_node(state, shard) {
                     self.shards.insert(name.clone());
                     return unfinished(format!(
