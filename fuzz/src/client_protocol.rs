@@ -56,6 +56,18 @@ pub fn run(data: &[u8]) {
         29 => drop(round::<api::ProveTenure>(bytes)),
         30 => drop(round::<api::ReadRecord>(bytes)),
         31 => drop(round::<api::ProveRecord>(bytes)),
+        32 => drop(round::<api::SessionDown>(bytes)),
+        33 => drop(round::<api::HostReplicas>(bytes)),
+        34 => drop(round::<api::ReportReplicas>(bytes)),
+        35 => drop(round::<api::RequestDone>(bytes)),
+        36 => drop(round::<api::WatchRoutes>(bytes)),
+        37 => drop(round::<api::RouteUpdate>(bytes)),
+        38 => drop(round::<api::PageShards>(bytes)),
+        39 => drop(round::<api::ShardPage>(bytes)),
+        40 => drop(round::<api::ListBlocked>(bytes)),
+        41 => drop(round::<api::BlockedList>(bytes)),
+        42 => drop(round::<api::AcceptLoss>(bytes)),
+        43 => drop(round::<api::ReleaseName>(bytes)),
         _ => {}
     }
 }

@@ -7,6 +7,7 @@ mod groups;
 mod kv;
 mod operations;
 mod plans;
+mod replicas;
 mod shards;
 #[cfg(test)]
 mod tests;
@@ -170,7 +171,8 @@ impl World {
     }
 
     fn command(&self, input: &mut Input<'_>) -> Command {
-        match input.below(10) {
+        match input.below(11) {
+            10 => self.replica_command(input),
             0 => self.kv_command(input),
             1 => Self::access_command(input),
             2 => self.operation_command(input),

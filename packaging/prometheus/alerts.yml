@@ -81,3 +81,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The planner of {{ $labels.instance }} hangs: shard moves and operations wait."
+      - alert: QuorateShardsLeaderless
+        expr: max(quorate_shards_leaderless) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} shards have no leader: see quorate shards list."
+      - alert: QuorateShardsUnderReplicated
+        expr: max(quorate_shards_under_replicated) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} shards are short of replicas: see quorate shards list."
+      - alert: QuorateShardsStuck
+        expr: max(quorate_shards_stuck) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} shards are stuck in a move: see quorate shards list."

@@ -161,6 +161,12 @@ pub(crate) enum Command {
     TransferLeader(status::TransferLeaderArgs),
     /// Explain why a node leads a group, and why the others do not.
     Why(why::WhyArgs),
+    /// Elect a leader in a group or in shards whose newest data may be gone.
+    ///
+    /// A poll waits for as long as too few nodes with the data answer. This shows which groups are
+    /// blocked in this way, who would lead, and from which position on writes would be lost. Only
+    /// --yes changes anything. It needs the right to a forced transfer.
+    AcceptLoss(crate::commands::accept_loss::AcceptLossArgs),
     /// Print the transitions that a tenure can make, who starts and approves them, and what each
     /// requires.
     Contract(contract::ContractArgs),

@@ -1,5 +1,6 @@
 //! The commands: one noun per file. Each parses its arguments, calls the SDK and prints.
 
+pub(crate) mod accept_loss;
 pub(crate) mod access;
 pub(crate) mod agent;
 pub(crate) mod approvals;

@@ -20,9 +20,9 @@ use stage::Stage;
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Other {
-    /// Run a small sharded database through a node's death, a join, a rolling restart, a migration, a
-    /// split and a merge, and check that no acknowledged write is lost.
-    Store,
+    /// Run a small sharded database through a freeze, a partition, a node's death, a join, a rolling
+    /// restart, a migration, a split and a merge, and check that no acknowledged write is lost.
+    Store(store::StoreArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -49,8 +49,8 @@ pub(crate) struct DemoArgs {
 
 impl DemoArgs {
     pub(crate) async fn run(&self) -> anyhow::Result<u8> {
-        if let Some(Other::Store) = &self.other {
-            return store::run().await;
+        if let Some(Other::Store(store)) = &self.other {
+            return store.run().await;
         }
         let directory = tempfile::Builder::new()
             .prefix("quorate-demo-")

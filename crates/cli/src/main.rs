@@ -109,6 +109,7 @@ fn start(context: Context, command: Command) -> anyhow::Result<u8> {
             Command::Lock(lock) => lock.run(&context).await,
             Command::Member(member) => member.run(&context).await,
             Command::TransferLeader(transfer) => transfer.run(&context).await,
+            Command::AcceptLoss(accept) => accept.run(&context).await,
             Command::Why(why) => why.run(&context).await,
             Command::Contract(contract) => contract.run(&context).await,
             Command::Contend(contend) => contend.run(&context).await,

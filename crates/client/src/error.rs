@@ -31,6 +31,8 @@ pub enum ErrorKind {
     SessionLost,
     /// A bug in the SDK or the server: report it.
     Internal,
+    /// The node's own disk failed: stop the node, and repair it.
+    Storage,
 }
 
 /// Why a call failed.

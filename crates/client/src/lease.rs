@@ -203,15 +203,39 @@ impl LeaseCore {
             if matches!(kind, DirectiveKind::Revoke) {
                 self.end_belief(tenure);
             }
-            if !self.resync {
-                self.resync = true;
-                self.events.push_back(LeaseEvent::NeedResync {
-                    processed: self.processed,
-                });
-            }
-            return;
+            return self.ask_for_resync();
         }
         self.process(tenure, kind);
+        self.note_processed(seq);
+    }
+
+    /// The next directive, if it is not about a tenure. Returns whether to act on it.
+    pub fn on_other_directive(&mut self, seq: DirectiveSeq) -> bool {
+        if self.gone.is_some() || seq <= self.processed {
+            return false;
+        }
+        let is_next = seq == self.processed.next();
+        match is_next {
+            true => self.note_processed(seq),
+            false => self.ask_for_resync(),
+        }
+        is_next
+    }
+
+    /// Adopts the servers' bound on clock rates, if it is wider than this side's.
+    pub fn widen_drift(&mut self, drift: DriftBound) {
+        self.drift.ppm = self.drift.ppm.max(drift.ppm);
+    }
+
+    fn ask_for_resync(&mut self) {
+        if !std::mem::replace(&mut self.resync, true) {
+            self.events.push_back(LeaseEvent::NeedResync {
+                processed: self.processed,
+            });
+        }
+    }
+
+    fn note_processed(&mut self, seq: DirectiveSeq) {
         self.processed = seq;
         self.resync = false;
         self.extend();
@@ -237,9 +261,7 @@ impl LeaseCore {
         }
         // A tenure that is not listed is over everywhere, and its number is never reused.
         self.ended.retain(|tenure| self.held.contains_key(tenure));
-        self.processed = directive_seq;
-        self.resync = false;
-        self.extend();
+        self.note_processed(directive_seq);
     }
 
     /// Ends belief in a tenure for good, before its `Released` report is sent (protocol, section

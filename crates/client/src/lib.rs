@@ -8,6 +8,7 @@
 //! use quorate_client::{Client, ClientOptions, ContenderSpec, GroupName, NodeName, NodeSpec};
 //! use quorate_client::{SessionEvent, SessionOptions};
 //!
+//! # async fn run_job(_: quorate_client::FencingToken) {}
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
 //! let client = Client::connect(["127.0.0.1:2379"], ClientOptions::default()).await?;
 //! let node = NodeSpec::new(NodeName::new("store-1")?);
@@ -18,8 +19,7 @@
 //!         SessionEvent::Active { leadership, .. } => {
 //!             tokio::spawn(async move {
 //!                 while leadership.check() {
-//!                     // One guarded write, with leadership.fencing_token().
-//!                     tokio::task::yield_now().await;
+//!                     run_job(leadership.fencing_token()).await;
 //!                 }
 //!             });
 //!         }
@@ -49,6 +49,8 @@ pub mod kv;
 mod leadership;
 pub mod lease;
 mod login;
+pub mod replica;
+mod router;
 mod session;
 mod shards;
 mod steps;
@@ -62,10 +64,12 @@ pub use kv::{KeyRange, Kv, Lock, Read};
 pub use leadership::{Leadership, Reported};
 pub use lease::LostCause;
 pub use quorate_types::{
-    DriftBound, FencingToken, GroupName, HostedShard, NameError, NodeName, OperationLimits,
-    OperationNumber, OperationOrder, OperationPlan, OperationStage, OperationStep, ReplicaId,
-    ReplicaStatus, Revision, SLOTS, SessionId, ShardMove, ShardOrder, ShardSpec, Slots,
-    StepCondition, StepOrder, StepPlace, TenureNumber, Time, slot_of,
+    Assignment, DataId, DataPosition, DriftBound, FencingToken, GroupName, HostedShard, Member,
+    NameError, NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPlan,
+    OperationStage, OperationStep, PollAnswer, ReplicaDirective, ReplicaId, ReplicaReport,
+    ReplicaRole, ReplicaSet, ReplicaStatus, Revision, Route, SLOTS, SessionId, SetChange, ShardId,
+    ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots, StepCondition, StepOrder,
+    StepPlace, TenureNumber, Time, slot_of,
 };
 pub use quorate_wire::api;
 pub use quorate_wire::api::{
@@ -75,9 +79,17 @@ pub use quorate_wire::api::{
     TransferMode,
 };
 pub use quorate_wire::{ClientIdentity, ClientTls, ProofError, ProofKeys, TenureProof};
+pub use router::Router;
 pub use session::{Contention, Session, SessionEvent, SessionEvents, SessionOptions};
 // For the simulator; not part of the stable API.
 #[doc(hidden)]
 pub use shards::tracker::{ShardEvent, ShardTracker};
 pub use steps::StepProgress;
 pub use watch::{GroupWatch, WatchEvent};
+
+/// Compiles the samples of the manual.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/sdk.md")]
+#[doc = include_str!("../../../docs/shards.md")]
+#[doc = include_str!("../../../docs/replica-sets.md")]
+struct Manual;

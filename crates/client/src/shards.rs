@@ -4,15 +4,18 @@ pub(crate) mod tracker;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use quorate_types::{GroupName, SessionKey};
+use quorate_types::{GroupName, ReplicaReport, SessionKey, ShardKey};
+use quorate_wire::api::{ApiError, HostReplicas};
 
 use self::tracker::{ShardEvent, ShardTracker};
 use crate::error::Error;
 use crate::session::{Session, SessionEvent, Shared};
 
 impl Session {
-    /// Hosts shards of a set on this session's node. Which ones, it learns by
+    /// Hosts shards of a set without replica sets, so elections can lose writes: new stores use
+    /// [`ReplicaHost`](crate::replica::ReplicaHost). Which ones, it learns by
     /// [`SessionEvent::Host`] and [`SessionEvent::Unhost`].
     ///
     /// `stored` names the shards whose data the node has from before: it is told about those that it
@@ -32,6 +35,36 @@ impl Session {
         let following = follow(Arc::clone(self.shared()), self.key(), tracker);
         self.shared().runtime.spawn(following);
         Ok(())
+    }
+
+    /// Hosts shards of a set under the rules of `replica.proto`. Orders come as
+    /// [`SessionEvent::Replica`] and [`SessionEvent::ReplicaStanding`]. Prefer
+    /// [`ReplicaHost`](crate::replica::ReplicaHost), which keeps those rules for you.
+    ///
+    /// # Errors
+    /// As [`host_shards`](Self::host_shards). `Conflict`: other nodes host the set by that call.
+    pub async fn host_replicas(&self, set: &GroupName, stored: Vec<ShardKey>) -> Result<(), Error> {
+        let shared = self.shared();
+        shared.hosts_replicas.store(true, Ordering::SeqCst);
+        let request = HostReplicas::new(self.key(), set.clone(), stored);
+        let hosted = shared.until_answered(|| shared.client.host_replicas(&request));
+        hosted.await.map(drop)
+    }
+
+    /// Reports about copies, or answers a poll with a token and an offset. Returns the reports that
+    /// were refused, by their places.
+    ///
+    /// # Errors
+    /// `SessionLost`: open a new session. `Invalid`: the cluster is below feature level 3.
+    pub async fn report_replicas(
+        &self,
+        reports: &[ReplicaReport],
+    ) -> Result<Vec<(u32, ApiError)>, Error> {
+        let (client, session) = (self.client(), self.key());
+        let reported = self
+            .shared()
+            .until_answered(|| client.report_replicas(session, reports));
+        Ok(reported.await?.refused)
     }
 
     /// Tells how much shards that this session leads add to its node's load, in a unit of the

@@ -5,6 +5,7 @@
 //! absent: the rights to keys, whose rules are in `kv`.
 
 pub(crate) mod approvals;
+pub(crate) mod owners;
 pub(crate) mod permissions;
 
 use std::collections::BTreeSet;
@@ -104,6 +105,9 @@ pub(crate) struct AccessStore {
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     grants: OrdMap<String, BTreeSet<AccessGrant>>,
     approvals: Arc<ApprovalStore>,
+    /// Stored apart, with the parts of level 3.
+    #[serde(skip)]
+    owners: owners::Owners,
 }
 
 impl AccessStore {
@@ -256,6 +260,7 @@ impl State {
                 }
                 self.access.turned_auth_on = self.auth.turn_on(token_key);
                 self.access.is_on = true;
+                self.claim_live_names();
                 true
             }
             AccessChange::Disable if !self.access.is_on => false,

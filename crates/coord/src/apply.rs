@@ -4,6 +4,7 @@
 use quorate_text::Quantity;
 use quorate_types::{Action, LogIndex, Revision, Term};
 
+use crate::access::owners::Name;
 use crate::command::validate;
 use crate::command::{Command, Envelope, Subcommand};
 use crate::context::Context;
@@ -107,6 +108,7 @@ impl State {
             }
         }
         self.settle_all(cx);
+        self.send_assignments(cx);
         // Before the next command, so that a transaction sees who leads when it is applied; after
         // the keys that ended sessions lost.
         self.finish_groups(cx);
@@ -231,7 +233,13 @@ impl State {
                 node,
                 labels,
                 commands,
-            } => self.offer_steps(cx, *session, node, labels, commands),
+            } => {
+                let name = Name::Agent(node.clone());
+                self.check_owner(&name, &envelope.principal)?;
+                let offered = self.offer_steps(cx, *session, node, labels, commands)?;
+                self.claim_name(name, &envelope.principal);
+                Ok(offered)
+            }
             Command::ReportStep {
                 session,
                 operation,
@@ -253,6 +261,7 @@ impl State {
             }
             Command::Shards(command) => self.execute_in(cx, envelope, command),
             Command::Operations(command) => self.execute_in(cx, envelope, command),
+            Command::Names(command) => self.execute_in(cx, envelope, command),
             Command::ShardMerged { session, shard } => self.merged_shard(cx, *session, shard),
         }
     }

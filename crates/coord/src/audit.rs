@@ -443,6 +443,7 @@ impl Command {
             | Self::Decide { .. } => Some(Vec::new()),
             Self::Shards(command) => command.audit().map(|(_, on)| on),
             Self::Operations(command) => command.audit().map(|(_, on)| on),
+            Self::Names(command) => command.audit().map(|(_, on)| on),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::ExpireSessions { .. }

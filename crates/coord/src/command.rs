@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::AccessChange;
 use crate::access::approvals::Decision;
+use crate::access::owners::NameCommand;
 use crate::access::permissions::Needs;
 use crate::context::Context;
 use crate::kv::{AuthChange, KvCaller, KvOp};
@@ -364,6 +365,8 @@ pub enum Command {
     Shards(ShardCommand),
     /// A command about operations, from feature level 3 on.
     Operations(OperationCommand),
+    /// A command about the owners of names, from feature level 3 on.
+    Names(NameCommand),
 }
 
 /// The commands of one subsystem, which are defined entirely in its folder.

@@ -23,6 +23,8 @@ pub(crate) struct Context<'a> {
     pub(crate) moved: Vec<GroupId>,
     /// Groups whose keys are to be deleted.
     pub(crate) gone: Vec<GroupName>,
+    /// Shards whose nodes are to get new assignments.
+    pub(crate) reassigned: GroupSet,
     /// Whether operations changed, so that their next steps may begin.
     pub(crate) drives: bool,
     /// The kind of the last directive.
@@ -40,6 +42,7 @@ impl<'a> Context<'a> {
             heirs: Vec::new(),
             moved: Vec::new(),
             gone: Vec::new(),
+            reassigned: GroupSet::default(),
             drives: false,
             directed: None,
             notes: Notes::default(),

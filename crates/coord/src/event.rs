@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_types::{
     Cause, Directive, DirectiveKind, DirectiveSeq, FaultReport, GroupKey, NodeName, Phase,
-    SessionKey, TenureId,
+    ReplicaDirective, SessionKey, TenureId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -138,6 +138,15 @@ pub enum Event {
         number: u64,
         /// The encoded item.
         item: Arc<[u8]>,
+    },
+    /// An order about a shard, numbered with the session's other directives.
+    ReplicaDirective {
+        /// The session.
+        session: SessionKey,
+        /// Its number.
+        seq: DirectiveSeq,
+        /// The order.
+        directive: Arc<ReplicaDirective>,
     },
 }
 

@@ -12,6 +12,7 @@ pub(crate) mod group;
 pub(crate) mod handover;
 pub(crate) mod keys;
 pub(crate) mod lifecycle;
+pub(crate) mod loss;
 pub(crate) mod map;
 mod orders;
 mod poll;
@@ -22,6 +23,8 @@ pub(crate) mod set;
 pub(crate) mod spread;
 pub(crate) mod standing;
 pub(crate) mod stored;
+pub(crate) mod tally;
+pub(crate) mod voters;
 
 use std::sync::Arc;
 
@@ -82,6 +85,7 @@ pub(crate) struct GroupStore {
     sweep: Sweep,
     /// Until then no group gets a leader; set by a restore.
     granting_from: ClusterTime,
+    polls: voters::PollMemories,
     derived: Derived,
     /// Of the apply under way; empty between two.
     alike: Alike,

@@ -70,6 +70,7 @@ impl Command {
             | Self::ShardMerged { .. } => FEATURE_LEVEL_OF_SHARDS,
             Self::Shards(command) => command.feature_level(),
             Self::Operations(command) => command.feature_level(),
+            Self::Names(command) => command.feature_level(),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::RevokeSession { .. }
@@ -133,6 +134,7 @@ impl State {
         self.note_feature_level(level);
         if self.has_planners() {
             self.retire_level2_timers(cx);
+            self.claim_live_names();
         }
         Self::done()
     }

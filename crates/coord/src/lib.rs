@@ -29,6 +29,7 @@ pub use access::approvals::{
     APPROVALS_MAX, APPROVED_WITHIN_MS, AskedChange, CHANGES_MAX, Decision, OVERRIDES_MAX, Override,
     WaitingChange,
 };
+pub use access::owners::NameCommand;
 pub use access::{ANONYMOUS, AccessChange};
 pub use command::validate::{DEADLINE_MS_MAX, PREFER_MAX};
 pub use command::{AlarmAction, AlarmKind, Command, Envelope, RequestKey};
@@ -42,8 +43,10 @@ pub use groups::group::{
     PendingKind, Successor, Tenure,
 };
 pub use groups::keys::GROUP_KEYS_PREFIX;
+pub use groups::loss::BlockedGroup;
 pub use groups::spread::SPREAD_DRAINS_MAX;
 pub use groups::standing::{DirectiveCursor, Place, Standing};
+pub use groups::tally::PollBlock;
 pub use level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_OF_KEYS, format_of};
 pub use members::Election;
 pub use operations::actions::{OperationAction, OperationActionKind};
@@ -58,7 +61,10 @@ pub use sessions::spec::{
 };
 pub use sessions::{Load, Node, Session};
 pub use shards::actions::{ReplicaStep, ShardAction};
+pub use shards::changes::SetStep;
 pub use shards::command::ShardCommand;
+pub use shards::health::ShardHealth;
+pub use shards::sets::Membership;
 pub use shards::views::ShardPreview;
 pub use shards::{
     HOSTS_MAX, REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardAssignments, ShardHost,

@@ -454,8 +454,9 @@ impl State {
 
     /// Forgets the agents of sessions that ended.
     pub(crate) fn drop_agents(&mut self, cx: &mut Context<'_>, session: SessionId) {
-        let mut agents = self.operations.agents.values();
-        if agents.any(|agent| agent.session == session) {
+        let found = self.agents().find(|(_, agent)| agent.session == session);
+        if let Some(node) = found.map(|(node, _)| node.clone()) {
+            self.renew_name(crate::access::owners::Name::Agent(node));
             let store = Arc::make_mut(&mut self.operations);
             Arc::make_mut(&mut store.agents).retain(|_, agent| agent.session != session);
             self.touch_operations(cx);

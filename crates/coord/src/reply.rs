@@ -327,6 +327,17 @@ pub enum Rejection {
         /// The reason.
         why: Text,
     },
+    /// The name of a node or an agent belongs to another user.
+    #[error(
+        "the name {node:?} belongs to user {owner:?}; choose another, or have an administrator run \
+         `quorate access release-name`"
+    )]
+    NameOwned {
+        /// The name.
+        node: NodeName,
+        /// Its owner.
+        owner: Principal,
+    },
 }
 
 #[expect(

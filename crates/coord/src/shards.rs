@@ -4,14 +4,20 @@
 //! and carries on moves by proposing `actions`, which apply validates.
 
 pub(crate) mod actions;
+pub(crate) mod changes;
 pub(crate) mod command;
+mod directives;
+pub(crate) mod health;
 mod hosts;
 mod index;
 mod level2;
 mod orders;
 mod placement;
 mod planner;
+mod reports;
 pub(crate) mod requests;
+mod set_planner;
+pub(crate) mod sets;
 pub(crate) mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +36,7 @@ use crate::groups::GroupId;
 use crate::reply::Rejection;
 use crate::shards::index::Index;
 use crate::shards::requests::Requests;
+use crate::shards::sets::SetStore;
 use crate::state::State;
 
 /// Most shards of a set.
@@ -47,7 +54,7 @@ pub enum ReplicaPhase {
     Planned,
     /// Its node loads the data.
     Loading {
-        /// Since when.
+        /// Since when, or when it last reported progress.
         since: ClusterTime,
     },
     /// It has caught up. Its node may be away.
@@ -72,6 +79,14 @@ impl Replica {
     #[must_use]
     pub fn is_wanted(&self) -> bool {
         !matches!(self.phase, ReplicaPhase::Surplus | ReplicaPhase::Leaving)
+    }
+
+    /// Whether it was complete at some time.
+    fn has_data(&self) -> bool {
+        !matches!(
+            self.phase,
+            ReplicaPhase::Planned | ReplicaPhase::Loading { .. }
+        )
     }
 
     /// Whether its node knows of it.
@@ -109,8 +124,16 @@ impl Shard {
     /// Whether a replica of it is on its way, or its data.
     #[must_use]
     pub fn is_moving(&self) -> bool {
-        let is_hosted = |replica: &Replica| replica.phase == ReplicaPhase::Hosted;
-        !self.replicas.iter().all(is_hosted) || self.merges_into.is_some()
+        !self.is_hosted() || self.merges_into.is_some()
+    }
+
+    fn is_hosted(&self) -> bool {
+        let mut replicas = self.replicas.iter();
+        replicas.all(|replica| replica.phase == ReplicaPhase::Hosted)
+    }
+
+    fn replica_on(&self, node: &NodeName) -> Option<&Replica> {
+        self.replicas.iter().find(|replica| replica.node == *node)
     }
 }
 
@@ -175,10 +198,40 @@ pub(crate) struct ShardStore {
     #[serde(skip)]
     requests: Requests,
     #[serde(skip)]
+    replica_sets: SetStore,
+    #[serde(skip)]
+    removed: Removed,
+    #[serde(skip)]
     index: Index,
 }
 
+/// For shards without a replica set: the nodes that were ordered to delete their copy.
+type Removed = OrdMap<GroupId, Vec<NodeName>>;
+
+/// What level 3 adds to a snapshot.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Level3Part {
+    requests: Requests,
+    replica_sets: SetStore,
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
+    removed: Removed,
+}
+
 impl ShardStore {
+    pub(crate) fn level3_part(&self) -> Level3Part {
+        Level3Part {
+            requests: self.requests.clone(),
+            replica_sets: self.replica_sets.clone(),
+            removed: self.removed.clone(),
+        }
+    }
+
+    pub(crate) fn load_level3_part(&mut self, part: Level3Part) {
+        self.requests = part.requests;
+        self.replica_sets = part.replica_sets;
+        self.removed = part.removed;
+    }
+
     pub(crate) fn check(&self, has_group: impl Fn(&GroupId) -> bool) -> Result<(), String> {
         for (id, shard) in &self.shards {
             let nodes: BTreeSet<_> = shard.replicas.iter().map(|it| &it.node).collect();
@@ -194,6 +247,7 @@ impl ShardStore {
         if !self.requests.sets().all(|set| self.sets.contains_key(set)) {
             return Err("a set waits for a placement and does not exist".into());
         }
+        self.replica_sets.check(&self.shards)?;
         match self.moving.iter().all(|id| self.shards.contains_key(id)) {
             true => Ok(()),
             false => Err("a shard moves that does not exist".into()),
@@ -205,7 +259,7 @@ impl ShardStore {
         for (node, host) in self.hosts.clone() {
             if host.away_since.is_some() && !host.sets.iter().any(|set| self.sets.contains_key(set))
             {
-                self.hosts.remove(&node);
+                self.forget_host(&node);
             }
         }
     }
@@ -223,6 +277,7 @@ impl ShardStore {
             }
             set.is_restored = true;
         }
+        store.replica_sets.restore();
         store
     }
 }
@@ -271,6 +326,10 @@ impl State {
         self.shards.moving.len()
     }
 
+    pub(crate) fn is_shard_host(&self, node: &NodeName) -> bool {
+        self.shards.hosts.contains_key(node)
+    }
+
     pub(crate) fn is_shard(&self, id: GroupId) -> bool {
         self.shards.shards.contains_key(&id)
     }
@@ -300,13 +359,16 @@ impl State {
         }
     }
 
-    /// Both shards of each merge. Leadership of neither moves for balance.
+    /// Both shards of each merge, and shards that give slots away in a split. Their leadership does
+    /// not move for balance.
     pub(crate) fn merging(&self) -> BTreeSet<GroupId> {
         let mut merging = BTreeSet::new();
         for id in self.shards.index.all_linked() {
-            if let Some(into) = &self.shards.shards[&id].merges_into {
+            let shard = &self.shards.shards[&id];
+            let parent = shard.split_from.as_ref().filter(|_| self.is_forming(id));
+            if let Some(other) = shard.merges_into.as_ref().or(parent) {
                 merging.insert(id);
-                merging.extend(self.group_id(into));
+                merging.extend(self.group_id(other));
             }
         }
         merging
@@ -338,7 +400,7 @@ impl State {
     /// Whether a node's replica has caught up, and can lead.
     fn is_replica_ready(&self, id: GroupId, node: &NodeName) -> bool {
         let standing = self.standing_for(id, node);
-        standing.is_some_and(|(_, withdraws)| !withdraws)
+        standing.is_some_and(|(_, withdraws)| !withdraws) && !self.is_outsider(id, node)
     }
 
     /// What a session's node hosts, as far as it changed after the revision `known`.
@@ -367,7 +429,10 @@ impl State {
             let own = told.clone().find(|replica| replica.node == *node);
 
             let Some(own) = own else {
-                if !self.shards.sets[&shard.set].is_restored {
+                // Level 2 keeps no orders, so there the absence has to do.
+                let is_ordered = !self.has_planners()
+                    || (self.shards.removed.get(&id)).is_some_and(|it| it.contains(node));
+                if is_ordered && !self.shards.sets[&shard.set].is_restored {
                     others.push(name.clone());
                 }
                 continue;
@@ -402,6 +467,7 @@ impl State {
         let now = self.revision_next();
         let store = Arc::make_mut(&mut self.shards);
         let shard = store.shards.get_mut(&id).expect("an edited shard exists");
+        let before = Arc::clone(shard);
         store.index.remove(id, shard);
         let shard = Arc::make_mut(shard);
         change(shard);
@@ -413,6 +479,9 @@ impl State {
             false => store.moving.remove(&id),
         };
         cx.changed = true;
+        if self.has_planners() {
+            self.direct_changes(cx, id, &before);
+        }
     }
 
     fn file_shard(&mut self, id: GroupId, shard: Shard) {
@@ -431,11 +500,18 @@ impl State {
         let shard = store.shards.remove(&id).expect("a removed shard exists");
         store.index.remove(id, &shard);
         store.moving.remove(&id);
+        store.removed.remove(&id);
+        store.replica_sets.memberships.remove(&id);
+        store.replica_sets.outdated.remove(&id);
         store.changed_at = now;
     }
 
     /// Whether a node may contend for a group: for a shard only if it hosts it.
     pub(crate) fn may_host(&self, id: GroupId, node: &NodeName) -> bool {
+        if let Some(membership) = self.membership_of(id) {
+            let session = self.node(node).and_then(|it| it.session);
+            return membership.standing.get(node).map(|it| it.session) == session;
+        }
         if self.is_leaving(id, node) {
             // A restarted node asks only once, and its replica may be needed after all.
             return self.standing_for(id, node).is_none();

@@ -16,6 +16,7 @@ use crate::access::AccessStore;
 use crate::audit::RecordStore;
 use crate::groups::map::GroupMap;
 use crate::groups::spread::{Balance, Sweep};
+use crate::groups::voters::PollMemories;
 use crate::groups::{GroupId, GroupStore};
 use crate::kv::commands::{ALARMS_MAX, Alarms};
 use crate::kv::{AuthStore, KvStore};
@@ -43,6 +44,7 @@ pub(crate) struct Image {
     record: Arc<RecordStore>,
     operations: Arc<OperationStore>,
     shards: Arc<ShardStore>,
+    polls: PollMemories,
 }
 
 impl Serialize for Image {
@@ -50,7 +52,7 @@ impl Serialize for Image {
         let has_access = self.first.feature_level >= FEATURE_LEVEL_OF_ACCESS;
         let has_planners = self.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS;
         let mut parts =
-            to.serialize_tuple(1 + 5 * usize::from(has_access) + usize::from(has_planners))?;
+            to.serialize_tuple(1 + 5 * usize::from(has_access) + 3 * usize::from(has_planners))?;
         parts.serialize_element(&self.first)?;
         if has_access {
             parts.serialize_element(&self.access)?;
@@ -60,7 +62,9 @@ impl Serialize for Image {
             parts.serialize_element(&self.shards)?;
         }
         if has_planners {
-            parts.serialize_element(self.shards.level3_part())?;
+            parts.serialize_element(&self.shards.level3_part())?;
+            parts.serialize_element(&self.polls)?;
+            parts.serialize_element(self.access.level3_part())?;
         }
         parts.end()
     }
@@ -87,6 +91,7 @@ impl<'de> Deserialize<'de> for Image {
                     record: Arc::default(),
                     operations: Arc::default(),
                     shards: Arc::default(),
+                    polls: PollMemories::default(),
                 };
                 if image.first.feature_level >= FEATURE_LEVEL_OF_ACCESS {
                     image.access = parts.next_element()?.ok_or_else(|| missing(1))?;
@@ -98,12 +103,15 @@ impl<'de> Deserialize<'de> for Image {
                 if image.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS {
                     let part = parts.next_element()?.ok_or_else(|| missing(6))?;
                     Arc::make_mut(&mut image.shards).load_level3_part(part);
+                    image.polls = parts.next_element()?.ok_or_else(|| missing(7))?;
+                    let owners = parts.next_element()?.ok_or_else(|| missing(8))?;
+                    image.access.load_level3_part(owners);
                 }
                 Ok(image)
             }
         }
 
-        from.deserialize_tuple(7, Parts)
+        from.deserialize_tuple(9, Parts)
     }
 }
 
@@ -136,6 +144,7 @@ struct FirstImage {
 impl From<State> for Image {
     fn from(state: State) -> Self {
         let (session_last, sessions, nodes, dedup) = state.sessions.into_parts();
+        let polls = state.groups.level3_part();
         let (group_last, groups, balance, sweep, granting_from) = state.groups.into_parts();
         let first = FirstImage {
             applied_index: state.applied_index,
@@ -163,6 +172,7 @@ impl From<State> for Image {
             record: state.record,
             operations: state.operations,
             shards: state.shards,
+            polls,
         }
     }
 }
@@ -178,6 +188,7 @@ impl TryFrom<Image> for State {
             record,
             operations,
             shards,
+            polls,
         } = image;
         let mut state = Self {
             applied_index: image.applied_index,
@@ -207,6 +218,7 @@ impl TryFrom<Image> for State {
             operations,
             shards,
         };
+        state.groups.load_level3_part(polls);
         state.check_primary().map_err(ImageError)?;
         state.rebuild();
         Arc::make_mut(&mut state.shards).rebuild_index();

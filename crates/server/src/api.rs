@@ -19,6 +19,7 @@ use quorate_wire::ProofKeys;
 use quorate_wire::api::{
     self, Api, ApiError, ApiErrorKind, ApiStream, Caller, Done, Freshness, Moving, Mutation,
 };
+use tokio_stream::StreamExt as _;
 
 mod approvals;
 mod calls;
@@ -31,6 +32,8 @@ mod operations;
 mod proofs;
 mod record;
 mod refusal;
+mod replicas;
+mod routes;
 mod shards;
 mod status;
 mod warnings;
@@ -339,6 +342,16 @@ impl Api for ServerApi {
         caller: Caller,
         up: ApiStream<api::NodeUp>,
     ) -> Result<ApiStream<api::NodeDown>, ApiError> {
+        let down = self.session(caller, up).await?;
+        let plain = down.filter_map(|it| it.map(api::SessionDown::into_plain).transpose());
+        Ok(Box::pin(plain))
+    }
+
+    async fn session(
+        &self,
+        caller: Caller,
+        up: ApiStream<api::NodeUp>,
+    ) -> Result<ApiStream<api::SessionDown>, ApiError> {
         Ok(node_stream::start(Arc::clone(&self.state), caller, up))
     }
 
@@ -558,7 +571,8 @@ impl Api for ServerApi {
     }
 
     async fn list_warnings(&self, _caller: Caller) -> Result<Vec<api::Warning>, ApiError> {
-        Ok(warnings::of(&self.state.replica_status().await?))
+        let status = self.state.replica_status().await?;
+        Ok(warnings::of(&status, &self.state.publisher.version()))
     }
 
     async fn transfer_leader(
@@ -809,5 +823,61 @@ impl Api for ServerApi {
         request: api::FinishMerge,
     ) -> Result<Done, ApiError> {
         self.state.finish_merge(&caller, request).await
+    }
+
+    async fn host_replicas(
+        &self,
+        caller: Caller,
+        request: api::HostReplicas,
+    ) -> Result<Done, ApiError> {
+        self.state.host_replicas(&caller, request).await
+    }
+
+    async fn report_replicas(
+        &self,
+        caller: Caller,
+        request: api::ReportReplicas,
+    ) -> Result<api::RequestDone, ApiError> {
+        self.state.report_replicas(&caller, request).await
+    }
+
+    async fn page_shards(
+        &self,
+        caller: Caller,
+        request: api::PageShards,
+    ) -> Result<api::ShardPage, ApiError> {
+        self.state.page_shards(&caller, request).await
+    }
+
+    async fn list_blocked(
+        &self,
+        caller: Caller,
+        request: api::ListBlocked,
+    ) -> Result<api::BlockedList, ApiError> {
+        self.state.list_blocked(&caller, request).await
+    }
+
+    async fn accept_loss(
+        &self,
+        caller: Caller,
+        request: api::AcceptLoss,
+    ) -> Result<Moving, ApiError> {
+        self.state.accept_loss(&caller, request).await
+    }
+
+    async fn release_name(
+        &self,
+        caller: Caller,
+        request: api::ReleaseName,
+    ) -> Result<Done, ApiError> {
+        self.state.release_name(&caller, request).await
+    }
+
+    async fn watch_routes(
+        &self,
+        caller: Caller,
+        request: api::WatchRoutes,
+    ) -> Result<ApiStream<api::RouteUpdate>, ApiError> {
+        routes::start(Arc::clone(&self.state), caller, request).await
     }
 }

@@ -32,6 +32,9 @@ pub(crate) struct Metrics {
     pub(crate) step_seconds: Histogram,
     pub(crate) step_busy_seconds: Gauge,
     pub(crate) large_apply_seconds: Histogram,
+    pub(crate) shards_leaderless: Gauge,
+    pub(crate) shards_under_replicated: Gauge,
+    pub(crate) shards_stuck: Gauge,
     pub(crate) planner_seconds: Histogram,
     pub(crate) planner_busy: Gauge,
     pub(crate) planner_actions: Counter,
@@ -195,6 +198,15 @@ impl Metrics {
             large_apply_seconds: seconds(
                 "quorate_large_apply_seconds",
                 "Time to apply one large entry on a thread of its own.",
+            ),
+            shards_leaderless: gauge("quorate_shards_leaderless", "Shards without a leader."),
+            shards_under_replicated: gauge(
+                "quorate_shards_under_replicated",
+                "Shards with fewer usable replicas than their set asks for.",
+            ),
+            shards_stuck: gauge(
+                "quorate_shards_stuck",
+                "Shards whose move makes no progress.",
             ),
             planner_seconds: seconds(
                 "quorate_planner_seconds",

@@ -212,6 +212,10 @@ async fn metrics(State(web): State<Web>) -> Response {
         let count = version.state.group_count_in(phase);
         web.api.metrics.set_groups(phase.name(), count);
     }
+    let (metrics, shards) = (&web.api.metrics, version.shard_health());
+    metrics.shards_leaderless.set(shards.leaderless);
+    metrics.shards_under_replicated.set(shards.under_replicated);
+    metrics.shards_stuck.set(shards.stuck);
     web.api.metrics.set_sessions(version.state.session_count());
     if let Ok(Some(status)) = timeout(READY_TIMEOUT, web.api.calls.status()).await {
         web.api

@@ -10,10 +10,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use quorate_coord::{Event, SharedDirective, State};
+use quorate_coord::{Event, State};
 use quorate_replica::{AppliedEntry, Feed, FeedLimits, Next, Place, Published};
-use quorate_types::{ClusterTime, GroupKey, LogIndex, Revision, SessionKey, WallTime};
-use quorate_wire::api::GroupState;
+use quorate_types::{
+    ClusterTime, DirectiveSeq, GroupKey, LogIndex, Revision, SessionKey, WallTime,
+};
+use quorate_wire::api::{GroupState, NodeDown, SessionDown};
 use tokio::sync::{Notify, watch};
 
 use crate::api::deltas::{self, Delta};
@@ -46,6 +48,17 @@ pub(crate) struct Version {
 pub(crate) type Clocks = (ClusterTime, WallTime);
 
 impl Version {
+    /// The health of all sets of shards together.
+    pub(crate) fn shard_health(&self) -> quorate_coord::ShardHealth {
+        let mut sum = quorate_coord::ShardHealth::default();
+        for (_, health) in self.state.shard_health(self.cluster_time_now()) {
+            sum.leaderless += health.leaderless;
+            sum.under_replicated += health.under_replicated;
+            sum.stuck += health.stuck;
+        }
+        sum
+    }
+
     /// Estimates the current cluster time, not that of the last command, to show people how long
     /// ago something was.
     pub(crate) fn cluster_time_now(&self) -> ClusterTime {
@@ -310,10 +323,16 @@ impl Batch {
         &self,
         session: SessionKey,
         position: usize,
-    ) -> Option<&SharedDirective> {
+    ) -> Option<(DirectiveSeq, SessionDown)> {
         let (entry, event) = *self.told(session)?.directives.get(position)?;
         match &self.applied[entry].events[event] {
-            Event::Directive { directive, .. } => Some(directive),
+            Event::Directive { directive, .. } => {
+                let message = NodeDown::Directive(directive.into());
+                Some((directive.seq, SessionDown::Plain(message)))
+            }
+            Event::ReplicaDirective { seq, directive, .. } => {
+                Some((*seq, SessionDown::Replica(*seq, directive.as_ref().clone())))
+            }
             other => unreachable!("{other:?} was indexed as a directive"),
         }
     }
@@ -329,7 +348,7 @@ fn by_session(applied: &[AppliedEntry]) -> BySession {
     for (at, entry) in applied.iter().enumerate() {
         for (position, event) in entry.events.iter().enumerate() {
             match event {
-                Event::Directive { session, .. } => {
+                Event::Directive { session, .. } | Event::ReplicaDirective { session, .. } => {
                     let told = sessions.entry(*session).or_default();
                     told.directives.push((at, position));
                 }

@@ -289,7 +289,7 @@ impl Checkers {
             self.replicas
                 .on_committed(entry, envelope.map(|it| &it.command), &before, state),
             self.positions.on_committed(entry, state),
-            self.polls.on_committed(entry, state),
+            self.polls.on_committed(entry, &before, state),
             key_space,
             answers,
         ];

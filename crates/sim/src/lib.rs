@@ -39,6 +39,7 @@ pub mod setup;
 mod shard_polls;
 pub mod shrink;
 pub mod stats;
+pub mod stores;
 pub mod stream;
 pub mod summary;
 pub mod trace;

@@ -1,11 +1,13 @@
 //! `quorate-sim`: runs seeds, and prints failures with their replay command, then a summary.
 
 use std::process::ExitCode;
+use std::sync::Mutex;
 
 use quorate_sim::options::Options;
 use quorate_sim::run::{run, run_case};
 use quorate_sim::scenarios;
 use quorate_sim::shrink::shrink;
+use quorate_sim::stores;
 use quorate_sim::summary::replay;
 use quorate_sim::trace::Trace;
 
@@ -16,6 +18,7 @@ fn main() -> ExitCode {
     let options = Options::read(std::env::args_os()).unwrap_or_else(|wrong| wrong.exit());
     match &options.scenario {
         Some(name) => run_scenarios(&options, name),
+        None if options.stores => run_stores(&options),
         None => run_seeds(&options),
     }
 }
@@ -61,6 +64,42 @@ fn run_scenarios(options: &Options, name: &str) -> ExitCode {
     } else {
         ExitCode::FAILURE
     }
+}
+
+fn run_stores(options: &Options) -> ExitCode {
+    let (seeds, jobs) = (options.seeds(), options.jobs());
+    let found = Mutex::new((stores::Counts::new(), 0));
+    let run = |job: usize| {
+        for seed in seeds.clone().skip(job).step_by(jobs) {
+            let (counts, violation) = stores::run(seed, options.traces());
+            let (sums, failures) = &mut *found.lock().expect("no holder of this lock panics");
+            for (what, count) in counts {
+                *sums.entry(what).or_default() += count;
+            }
+            if let Some(violation) = violation {
+                *failures += 1;
+                println!("FAILED seed {seed}: {violation}");
+                println!(
+                    "  replay: cargo run --release -p quorate-sim -- --stores --seed {seed} --trace"
+                );
+            }
+            if *failures >= options.failures_max.get() {
+                return;
+            }
+        }
+    };
+    std::thread::scope(|scope| (0..jobs).for_each(|job| drop(scope.spawn(move || run(job)))));
+    let (sums, failures) = found.into_inner().expect("no holder of this lock panics");
+    for (what, count) in &sums {
+        println!("{count:>14}  {what}");
+    }
+    let is_long = seeds.clone().count() >= 100 && failures == 0;
+    let idle = stores::EXPECTED
+        .into_iter()
+        .find(|it| is_long && !sums.contains_key(it));
+    idle.iter().for_each(|what| println!("FAILED: no {what}"));
+    println!("seeds {seeds:?}: {failures} failed");
+    ExitCode::from(u8::from(failures > 0 || idle.is_some()))
 }
 
 fn run_seeds(options: &Options) -> ExitCode {

@@ -11,6 +11,7 @@ pub mod consensus;
 pub mod coord;
 pub mod explorer;
 pub mod liveness;
+pub mod sets;
 
 /// Which sizes of a model to run.
 #[derive(Clone, Debug, Default)]

@@ -48,6 +48,9 @@ pub struct Options {
     /// Write the trace to a file.
     #[arg(long, value_name = "F")]
     pub trace_file: Option<PathBuf>,
+    /// Run worlds of stores with replica sets instead, around a backbone that never fails.
+    #[arg(long, conflicts_with = "scenario")]
+    pub stores: bool,
     /// Run a named scenario instead of random worlds (`all`: every one; `list`: their names).
     #[arg(long, value_name = "NAME", value_parser = scenario)]
     pub scenario: Option<String>,

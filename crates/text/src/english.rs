@@ -69,6 +69,27 @@ pub(crate) fn sentence(message: &M) -> String {
             format!("it has a replica with {label}={value} already")
         }
         M::ShardUnplaced => "no node hosts it yet; start its nodes first".into(),
+        M::NotAMember => "its copy is not in the shard's replica set yet".into(),
+        M::HostedWithoutSets { node } => format!(
+            "node {node:?} hosts it without replica sets; stop all such nodes, then restart one of \
+             them with replica sets"
+        ),
+        M::HostedWithSets => {
+            "it has replica sets, so its nodes must use `HostReplicas` and its reports".into()
+        }
+        M::ReshardingUnfinished => {
+            "a split or a merge is under way; let the nodes that began it finish it".into()
+        }
+        M::ReplicasStillLoad => "some of its replicas still load; try again".into(),
+        M::SetRestored => {
+            "its set was restored; check it, then run `quorate shards rebalance`".into()
+        }
+        M::NoLossToAccept => {
+            "this needs a blocked poll that all contenders have answered, and no change since you looked"
+                .into()
+        }
+        M::AcceptLoss { name } => format!("accept the loss of writes in {name:?}"),
+        M::ReleaseName { node } => format!("release the name {node:?}"),
         M::SingleSlot => "it has a single slot".into(),
         M::LastShard => "no shard has the slots after its own".into(),
         M::NotMerging => "it does not merge".into(),

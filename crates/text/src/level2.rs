@@ -71,6 +71,16 @@ pub(crate) fn sentence(message: &M) -> String {
         M::SpreadConflict { label, value } => {
             format!("it has a replica with {label}={value} already")
         }
+        // Level 2 never makes these.
+        M::NotAMember
+        | M::HostedWithoutSets { .. }
+        | M::HostedWithSets
+        | M::ReshardingUnfinished
+        | M::ReplicasStillLoad
+        | M::SetRestored
+        | M::NoLossToAccept
+        | M::AcceptLoss { .. }
+        | M::ReleaseName { .. } => String::new(),
         M::SingleSlot => "it has a single slot".into(),
         M::LastShard => "no shard has the slots after its own".into(),
         M::NotMerging => "it does not merge".into(),

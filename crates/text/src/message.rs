@@ -327,6 +327,23 @@ pub enum Message {
     RevokePermission {
         role: String,
     },
+
+    // From feature level 3 on.
+    NotAMember,
+    HostedWithoutSets {
+        node: NodeName,
+    },
+    HostedWithSets,
+    ReshardingUnfinished,
+    ReplicasStillLoad,
+    SetRestored,
+    NoLossToAccept,
+    AcceptLoss {
+        name: GroupName,
+    },
+    ReleaseName {
+        node: NodeName,
+    },
 }
 
 /// How an attempt at a step of an operation ended.

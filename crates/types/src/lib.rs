@@ -8,6 +8,7 @@ mod name;
 mod number;
 mod operation;
 mod payload;
+mod replica;
 mod shard;
 mod spec;
 mod tenure;
@@ -16,15 +17,19 @@ mod time;
 pub use access::{AccessGrant, AccessRole, Action, ApprovalRule};
 pub use name::{GroupName, NAME_BYTES_MAX, NameError, NodeName, Principal};
 pub use number::{
-    ChangeNumber, ClusterEpoch, ClusterId, ConfigEpoch, ContractVersion, DirectiveSeq,
+    ChangeNumber, ClusterEpoch, ClusterId, ConfigEpoch, ContractVersion, DataId, DirectiveSeq,
     FeatureLevel, FencingToken, LogIndex, OperationNumber, OrNone, ReplicaId, RequestId, Revision,
-    SessionId, TenureNumber, Term, TraceId,
+    SessionId, ShardId, TenureNumber, Term, TraceId,
 };
 pub use operation::{
     OperationLimits, OperationOrder, OperationPlan, OperationStage, OperationStep, StepCondition,
     StepOrder, StepPlace, StepResult,
 };
 pub use payload::Payload;
+pub use replica::{
+    Assignment, DataPosition, Member, PollAnswer, ReplicaDirective, ReplicaReport, ReplicaRole,
+    ReplicaSet, Route, SetChange, ShardKey, ShardLeader,
+};
 pub use shard::{
     HostedShard, ReplicaStatus, SLOTS, ShardMove, ShardOrder, ShardSpec, Slots, slot_of,
     stable_hash,

@@ -149,6 +149,15 @@ number! {
 }
 
 wide_id! {
+    /// Identifies one copy of a shard. A node draws it at random when it creates the copy, and stores
+    /// it with the data, so a wiped disk loses it.
+    DataId(u64), "16"
+}
+wide_id! {
+    /// Identifies a shard among those of all clusters, past and present. A restore keeps it.
+    ShardId(u64), "16"
+}
+wide_id! {
     /// One cluster. Derived from the first configuration, so that two clusters bootstrapped from
     /// different configurations never talk to each other.
     ClusterId(u64), "16"

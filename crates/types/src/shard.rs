@@ -187,7 +187,15 @@ mod tests {
 
     #[test]
     fn slot_of_a_key_never_changes_and_keys_spread() {
-        assert_eq!(slot_of(b"user/1"), slot_of(b"user/1"));
+        // The vectors of docs/shards.md.
+        for (key, slot) in [
+            ("", 62_762),
+            ("a", 704),
+            ("user/1", 39_540),
+            ("größe", 48_784),
+        ] {
+            assert_eq!(slot_of(key.as_bytes()), slot, "{key:?}");
+        }
         let mut quarters = [0; 4];
         for key in 0..4_000 {
             let slot = slot_of(format!("user/{key}").as_bytes());

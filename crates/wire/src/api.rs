@@ -7,13 +7,14 @@ mod group;
 mod operation;
 mod proof;
 mod record;
+mod replica;
 mod shard;
 mod status;
 mod stream;
 
 use std::pin::Pin;
 
-use tokio_stream::Stream;
+use tokio_stream::{Stream, StreamExt as _};
 
 use crate::ProofKeys;
 
@@ -44,6 +45,10 @@ pub use operation::{
 pub use proof::{ListKeys, ProveTenure, SignedProof};
 pub use quorate_record::{Hash, Subject};
 pub use record::{ProveRecord, ProvenRecord, ReadRecord, RecordPage, RecordProof};
+pub use replica::{
+    AcceptLoss, BlockedGroup, BlockedList, HostReplicas, ListBlocked, PageShards, ReleaseName,
+    ReportReplicas, RouteUpdate, SessionDown, SetHealth, ShardPage, WatchRoutes,
+};
 pub use shard::{
     CreateShards, FinishMerge, HostShards, ListShards, ReplicaView, ShardHostView, ShardList,
     ShardNews, ShardSetView, ShardView, SteerShards, TakeShards,
@@ -79,6 +84,15 @@ pub trait Api: Send + Sync + 'static {
         caller: Caller,
         up: ApiStream<NodeUp>,
     ) -> Result<ApiStream<NodeDown>, ApiError>;
+    /// [`node`](Self::node) with the messages about replica sets. This is what the service calls.
+    async fn session(
+        &self,
+        caller: Caller,
+        up: ApiStream<NodeUp>,
+    ) -> Result<ApiStream<SessionDown>, ApiError> {
+        let down = self.node(caller, up).await?;
+        Ok(Box::pin(down.map(|it| it.map(SessionDown::Plain))))
+    }
     /// Creates groups: all of them, or none if one fails.
     async fn create_groups(&self, caller: Caller, request: CreateGroups) -> Result<Done, ApiError>;
     /// Replaces a group's spec.
@@ -273,6 +287,54 @@ pub trait Api: Send + Sync + 'static {
     /// Ends a shard that was merged.
     async fn finish_merge(&self, _caller: Caller, _request: FinishMerge) -> Result<Done, ApiError> {
         Err(ApiError::invalid("this server has no shards"))
+    }
+    /// Offers a session's node as a host that keeps the rules of replica sets.
+    async fn host_replicas(
+        &self,
+        _caller: Caller,
+        _request: HostReplicas,
+    ) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// Reports about a node's copies.
+    async fn report_replicas(
+        &self,
+        _caller: Caller,
+        _request: ReportReplicas,
+    ) -> Result<RequestDone, ApiError> {
+        Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// Reads a page of a set's shards, or the health of all sets.
+    async fn page_shards(
+        &self,
+        _caller: Caller,
+        _request: PageShards,
+    ) -> Result<ShardPage, ApiError> {
+        Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// Lists the groups that stay without a leader for lack of data.
+    async fn list_blocked(
+        &self,
+        _caller: Caller,
+        _request: ListBlocked,
+    ) -> Result<BlockedList, ApiError> {
+        Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// Elects a leader in blocked groups, although it may lack acknowledged writes.
+    async fn accept_loss(&self, _caller: Caller, _request: AcceptLoss) -> Result<Moving, ApiError> {
+        Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// Frees the name of a node and of its agent.
+    async fn release_name(&self, _caller: Caller, _request: ReleaseName) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// Watches the routes of a set.
+    async fn watch_routes(
+        &self,
+        _caller: Caller,
+        _request: WatchRoutes,
+    ) -> Result<ApiStream<RouteUpdate>, ApiError> {
+        Err(ApiError::invalid("this server has no replica sets"))
     }
     /// Proves that an item is in the record, or that the record continues an earlier one.
     async fn prove_record(

@@ -6,14 +6,16 @@ use prost::Message;
 
 use crate::ProofKeys;
 use crate::api::{
-    AbortTransfer, AccessList, AdmitNode, ApiError, ChangeAccess, ChangeList, Contract,
-    CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, Done, ExplainGroup,
-    Explanation, FinishMerge, Freshness, GetGroup, GroupDetail, GroupPage, HostShards, ListAccess,
-    ListChanges, ListGroups, ListKeys, ListOperations, ListShards, Moving, NodeDown, NodeList,
-    NodeUp, OfferSteps, OperationList, OperationStarted, ProveRecord, ProveTenure, ReadRecord,
-    Rebalance, RecordPage, RecordProof, ReportStep, RevokeSession, ServerStatus, ShardList,
-    ShardNews, SignedProof, StartOperation, SteerOperation, SteerShards, StepOrders, TakeShards,
-    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, WatchGroups, WatchItem,
+    AbortTransfer, AcceptLoss, AccessList, AdmitNode, ApiError, BlockedList, ChangeAccess,
+    ChangeList, Contract, CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, Done,
+    ExplainGroup, Explanation, FinishMerge, Freshness, GetGroup, GroupDetail, GroupPage,
+    HostReplicas, HostShards, ListAccess, ListBlocked, ListChanges, ListGroups, ListKeys,
+    ListOperations, ListShards, Moving, NodeDown, NodeList, NodeUp, OfferSteps, OperationList,
+    OperationStarted, PageShards, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage,
+    RecordProof, ReleaseName, ReportReplicas, ReportStep, RequestDone, RevokeSession, RouteUpdate,
+    ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation,
+    SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup, TransferLeader,
+    UpdateGroup, WatchGroups, WatchItem, WatchRoutes,
 };
 use crate::proto;
 
@@ -104,6 +106,18 @@ as_protobuf! {
     TakeShards: TakeShardsRequest,
     ShardNews: TakeShardsReply,
     FinishMerge: FinishMergeRequest,
+    SessionDown: NodeDown,
+    HostReplicas: HostReplicasRequest,
+    ReportReplicas: ReportReplicasRequest,
+    RequestDone: ReportReplicasReply,
+    PageShards: PageShardsRequest,
+    ShardPage: PageShardsReply,
+    ListBlocked: ListBlockedRequest,
+    BlockedList: ListBlockedReply,
+    AcceptLoss: AcceptLossRequest,
+    ReleaseName: ReleaseNameRequest,
+    WatchRoutes: WatchRoutesRequest,
+    RouteUpdate: RouteUpdate,
 }
 
 #[cfg(test)]

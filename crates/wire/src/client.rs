@@ -9,15 +9,17 @@ use tonic::{Request, Status};
 
 use crate::ProofKeys;
 use crate::api::{
-    AbortTransfer, AccessList, AdmitNode, ApiError, ApiErrorKind, ApiStream, ChangeAccess,
-    ChangeList, ChangeMembers, Contract, CreateGroups, CreateShards, DecideChange, Decided,
-    DeleteGroup, Done, ExplainGroup, Explanation, FinishMerge, Freshness, GetGroup, GroupDetail,
-    GroupPage, HostShards, ListAccess, ListChanges, ListGroups, ListKeys, ListOperations,
-    ListShards, MESSAGE_BYTES_MAX, Membership, Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList,
-    NodeUp, OfferSteps, OperationList, OperationStarted, ProveRecord, ProveTenure, ReadRecord,
-    Rebalance, RecordPage, RecordProof, ReportStep, RevokeSession, ServerStatus, ShardList,
-    ShardNews, SignedProof, StartOperation, SteerOperation, SteerShards, StepOrders, TakeShards,
-    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem,
+    AbortTransfer, AcceptLoss, AccessList, AdmitNode, ApiError, ApiErrorKind, ApiStream,
+    BlockedList, ChangeAccess, ChangeList, ChangeMembers, Contract, CreateGroups, CreateShards,
+    DecideChange, Decided, DeleteGroup, Done, ExplainGroup, Explanation, FinishMerge, Freshness,
+    GetGroup, GroupDetail, GroupPage, HostReplicas, HostShards, ListAccess, ListBlocked,
+    ListChanges, ListGroups, ListKeys, ListOperations, ListShards, MESSAGE_BYTES_MAX, Membership,
+    Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferSteps, OperationList,
+    OperationStarted, PageShards, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage,
+    RecordProof, ReleaseName, ReportReplicas, ReportStep, RequestDone, RevokeSession, RouteUpdate,
+    ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation,
+    SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup, TransferLeader,
+    UpdateGroup, Warning, WatchGroups, WatchItem, WatchRoutes,
 };
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
@@ -206,11 +208,38 @@ impl ApiClient {
         &self,
         up: impl Stream<Item = NodeUp> + Send + 'static,
     ) -> Result<ApiStream<NodeDown>, ApiError> {
+        let down = self.session(up).await?;
+        let plain = down.filter_map(|it| it.map(SessionDown::into_plain).transpose());
+        Ok(Box::pin(plain))
+    }
+
+    /// [`node`](Self::node) with the messages about replica sets.
+    ///
+    /// # Errors
+    /// [`ApiError`]: try another server.
+    pub async fn session(
+        &self,
+        up: impl Stream<Item = NodeUp> + Send + 'static,
+    ) -> Result<ApiStream<SessionDown>, ApiError> {
         let inner = self.inner.clone();
         let mut inner = inner.max_decoding_message_size(NODE_DOWN_BYTES_MAX);
         let answer = inner.node(self.signed(up.map(proto::NodeUp::from))).await;
         let down = answer.map_err(|status| error_of(&status))?.into_inner();
         Ok(Box::pin(down.map(decode)))
+    }
+
+    /// Watches the routes of a set.
+    ///
+    /// # Errors
+    /// [`ApiError`]: try another server.
+    pub async fn watch_routes(
+        &self,
+        request: WatchRoutes,
+    ) -> Result<ApiStream<RouteUpdate>, ApiError> {
+        let request = self.signed(proto::WatchRoutesRequest::from(request));
+        let answer = self.inner.clone().watch_routes(request).await;
+        let updates = answer.map_err(|status| error_of(&status))?.into_inner();
+        Ok(Box::pin(updates.map(decode)))
     }
 
     /// Watches groups.
@@ -357,6 +386,30 @@ impl ApiClient {
     unary! {
         /// Ends a shard that was merged.
         finish_merge(FinishMerge) -> Done
+    }
+    unary! {
+        /// Offers a session's node as a host that keeps the rules of replica sets.
+        host_replicas(HostReplicas) -> Done
+    }
+    unary! {
+        /// Reports about a node's copies.
+        report_replicas(ReportReplicas) -> RequestDone
+    }
+    unary! {
+        /// Reads a page of a set's shards, or the health of all sets.
+        page_shards(PageShards) -> ShardPage
+    }
+    unary! {
+        /// Lists the groups that stay without a leader for lack of data.
+        list_blocked(ListBlocked) -> BlockedList
+    }
+    unary! {
+        /// Elects a leader in blocked groups, although it may lack acknowledged writes.
+        accept_loss(AcceptLoss) -> Moving
+    }
+    unary! {
+        /// Frees the name of a node and of its agent.
+        release_name(ReleaseName) -> Done
     }
 
     /// Reads this server's status.

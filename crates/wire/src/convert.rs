@@ -8,6 +8,8 @@ mod group;
 mod operation;
 mod proof;
 mod record;
+mod replica;
+mod replica_calls;
 mod shard;
 mod status;
 mod stream;

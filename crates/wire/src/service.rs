@@ -99,6 +99,7 @@ macro_rules! unary {
 #[tonic::async_trait]
 impl Quorate for Service {
     type NodeStream = Down<proto::NodeDown>;
+    type WatchRoutesStream = Down<proto::RouteUpdate>;
     type WatchGroupsStream = Down<proto::WatchItem>;
 
     async fn node(&self, request: Request<Streaming<proto::NodeUp>>) -> Answer<Self::NodeStream> {
@@ -109,7 +110,7 @@ impl Quorate for Service {
         });
         down(
             self.api
-                .node(caller, Box::pin(up))
+                .session(caller, Box::pin(up))
                 .await
                 .map_err(status_of)?,
         )
@@ -399,6 +400,58 @@ impl Quorate for Service {
         request: Request<proto::FinishMergeRequest>,
     ) -> Answer<proto::MutationReply> {
         unary!(self, request, finish_merge)
+    }
+
+    async fn host_replicas(
+        &self,
+        request: Request<proto::HostReplicasRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, host_replicas)
+    }
+
+    async fn report_replicas(
+        &self,
+        request: Request<proto::ReportReplicasRequest>,
+    ) -> Answer<proto::ReportReplicasReply> {
+        unary!(self, request, report_replicas)
+    }
+
+    async fn page_shards(
+        &self,
+        request: Request<proto::PageShardsRequest>,
+    ) -> Answer<proto::PageShardsReply> {
+        unary!(self, request, page_shards)
+    }
+
+    async fn list_blocked(
+        &self,
+        request: Request<proto::ListBlockedRequest>,
+    ) -> Answer<proto::ListBlockedReply> {
+        unary!(self, request, list_blocked)
+    }
+
+    async fn accept_loss(
+        &self,
+        request: Request<proto::AcceptLossRequest>,
+    ) -> Answer<proto::RebalanceReply> {
+        unary!(self, request, accept_loss)
+    }
+
+    async fn release_name(
+        &self,
+        request: Request<proto::ReleaseNameRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, release_name)
+    }
+
+    async fn watch_routes(
+        &self,
+        request: Request<proto::WatchRoutesRequest>,
+    ) -> Answer<Self::WatchRoutesStream> {
+        let caller = caller(&request);
+        let request = request.into_inner().try_into().map_err(status_of)?;
+        let updates = self.api.watch_routes(caller, request).await;
+        down(updates.map_err(status_of)?)
     }
 }
 

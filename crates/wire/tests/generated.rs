@@ -20,6 +20,8 @@ fn generate(out: &Path) -> Result<(), Box<dyn Error>> {
     // Without comments: the protos have them.
     let mut plain = Config::new();
     plain.disable_comments(["."]);
+    // Otherwise every message to a node would be as large as an assignment.
+    plain.boxed(".quorate.v1.NodeDown.message.replica_directive");
     let service = protox::compile(["quorate/v1/service.proto"], [&protos])?;
     configure(out).compile_fds_with_config(service, plain)?;
     // The JSON gateway needs the descriptors of etcd's messages.

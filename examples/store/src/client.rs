@@ -1,45 +1,40 @@
-//! A client of the store: finds the leader of a key's shard, and asks it until it answers.
+//! A client of the store: asks the leader of a key's shard until it answers.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use quorate_client::{Client, GroupName, Slots, slot_of};
+use quorate_client::Router;
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use crate::wire::{Answer, Line, Question};
 
-/// Pause before a question is asked again.
+/// The longest pause before a question is asked again.
 const RETRY: Duration = Duration::from_millis(20);
-/// How often to look which shards there are, while none answers.
-const LOOK: Duration = Duration::from_millis(200);
 /// How long an answer may take.
 const ANSWER: Duration = Duration::from_secs(3);
 
 /// Reads and writes keys.
 pub struct Store {
-    quorate: Client,
-    patience: Duration,
-    shards: Vec<(Slots, GroupName)>,
-    looked: Option<Instant>,
-    leaders: BTreeMap<GroupName, Line>,
+    router: Router,
+    timeout: Duration,
+    /// Idle connections, by address.
+    lines: BTreeMap<String, Line>,
 }
 
 impl Store {
-    /// A client that asks for so long before it gives up.
+    /// A client that retries for `timeout` before it gives up.
     #[must_use]
-    pub fn new(quorate: Client, patience: Duration) -> Self {
+    pub fn new(router: Router, timeout: Duration) -> Self {
         Self {
-            quorate,
-            patience,
-            shards: Vec::new(),
-            looked: None,
-            leaders: BTreeMap::new(),
+            router,
+            timeout,
+            lines: BTreeMap::new(),
         }
     }
 
-    /// Writes a key. Once this returns, the write survives the loss of any node.
+    /// Writes a key. Once this returns, a majority of the shard's replicas has it on disk.
     ///
     /// # Errors
     /// If no node confirmed it in time. It may have been written.
@@ -66,47 +61,27 @@ impl Store {
     }
 
     async fn ask(&mut self, key: &str, question: Question) -> anyhow::Result<Answer> {
-        let until = Instant::now() + self.patience;
-        let slot = slot_of(key.as_bytes());
-        loop {
-            let found = self.shards.iter().find(|(slots, _)| slots.contains(slot));
-            let asked = match found.map(|(_, shard)| shard.clone()) {
-                Some(shard) => self.ask_leader(&shard, &question).await,
-                None => Err(io::ErrorKind::NotFound.into()),
-            };
-            match asked {
-                Ok(answer @ (Answer::Done | Answer::Value(_))) => return Ok(answer),
-                _ if Instant::now() >= until => {
-                    anyhow::bail!("{key}: no node answered within {:?}", self.patience)
-                }
-                _ => {}
+        let until = Instant::now() + self.timeout;
+        while Instant::now() < until {
+            let asked = timeout(ANSWER, self.ask_leader(key, &question)).await;
+            if let Ok(Ok(answer @ (Answer::Done | Answer::Value(_)))) = asked {
+                return Ok(answer);
             }
-            sleep(RETRY).await;
-            if self.looked.is_some_and(|looked| looked.elapsed() < LOOK) {
-                continue;
-            }
-            self.looked = Some(Instant::now());
-            if let Ok(list) = self.quorate.list_shards(Some(&crate::set())).await {
-                let shards = list.shards.into_iter();
-                self.shards = shards.map(|shard| (shard.slots, shard.shard)).collect();
-            }
+            let _ = timeout(RETRY, self.router.changed()).await; // try again in any case
         }
+        anyhow::bail!("{key}: no node answered within {:?}", self.timeout)
     }
 
-    async fn ask_leader(&mut self, shard: &GroupName, question: &Question) -> io::Result<Answer> {
-        let mut line = match self.leaders.remove(shard) {
+    async fn ask_leader(&mut self, key: &str, question: &Question) -> io::Result<Answer> {
+        let leader = self.router.route(key.as_bytes()).and_then(|it| it.leader);
+        let address = leader.and_then(|it| it.endpoints.into_iter().next());
+        let address = address.ok_or(io::ErrorKind::NotFound)?;
+        let mut line = match self.lines.remove(&address) {
             Some(line) => line,
-            None => {
-                let group = self.quorate.get_group(shard).await;
-                let group = group.map_err(io::Error::other)?.group.state;
-                let leader = group.configuration.endpoints.first();
-                Line::new(TcpStream::connect(leader.ok_or(io::ErrorKind::NotFound)?).await?)
-            }
+            None => Line::new(TcpStream::connect(&address).await?),
         };
-        let answer = timeout(ANSWER, line.ask(question)).await??;
-        if matches!(answer, Answer::Done | Answer::Value(_)) {
-            self.leaders.insert(shard.clone(), line);
-        }
+        let answer = line.ask(question).await?;
+        self.lines.insert(address, line);
         Ok(answer)
     }
 }

@@ -1,19 +1,20 @@
 //! A small sharded key-value store, as an example of a database that Quorate runs.
 //!
-//! Quorate says which nodes host a shard and who leads it. The rest is here: each node keeps a log
-//! for each shard, followers pull it from the leader, and the leader acknowledges a write once all
-//! replicas but one have it on disk. So any two replicas know every acknowledged write between them,
-//! and the freshest of two can lead.
+//! Each node keeps a log for each shard, and followers pull it from the leader. The SDK's
+//! `ReplicaHost` does the rest: it says when a majority has a write, answers polls, hands over, splits,
+//! merges and deletes.
 //!
-//! Start with [`node`]. A real store would send more at once.
+//! Start with [`node`]. A real store would sync many writes at once, off the async threads.
 
 pub mod client;
-pub mod log;
+mod disk;
+pub mod journal;
+mod log;
 pub mod node;
-mod replica;
+mod replication;
+mod steps;
 mod wire;
 
-use quorate_client::api::{ElectionPolicy, GroupSpec};
 use quorate_client::{GroupName, ShardSpec};
 
 /// The set of shards that the store keeps its keys in.
@@ -22,20 +23,12 @@ pub fn set() -> GroupName {
     GroupName::new("store").expect("a constant, valid name")
 }
 
-/// How the store's shards are placed and led.
+/// How the store's shards are placed: three replicas, in three zones.
 #[must_use]
 pub fn spec(away_max_ms: u64) -> ShardSpec {
     ShardSpec {
-        replicas: 3,
         spread: Some("zone".to_owned()),
         away_max_ms,
-        group: GroupSpec {
-            // Two answers name every acknowledged write.
-            policy: ElectionPolicy::Freshest {
-                answers_min: Some(2),
-            },
-            ..GroupSpec::default()
-        },
         ..ShardSpec::default()
     }
 }

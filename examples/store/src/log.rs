@@ -1,308 +1,256 @@
-//! The log of one shard on disk, one JSON object a line, and the keys that follow from it.
+//! One copy of a shard: a log on disk with one JSON object a line, and the keys that follow from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::{self, Read, Seek, Write};
-use std::path::Path;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 
-use quorate_client::{GroupName, NodeName, SLOTS, Slots, slot_of};
+use quorate_client::replica::{ReplicaLog, new_data_id};
+use quorate_client::{DataId, DataPosition, FencingToken, Revision, Slots, slot_of};
 use serde::{Deserialize, Serialize};
 
-/// How many bits count the entries of a tenure. The others hold its token.
-const COUNT_BITS: u32 = 22;
-
-/// What the name of a compacted log ends with, until it replaces the log.
-pub(crate) const NEW: &str = "new";
-
-/// An entry's place: the token of who wrote it, then its number within that tenure. Two logs with an
-/// entry at the same place are the same up to there, but for values that one of them has compacted.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-pub struct At(pub u64);
-
-impl At {
-    /// The place before the first entry of a tenure.
-    #[must_use]
-    pub fn begin(token: u64) -> Self {
-        Self(token << COUNT_BITS)
-    }
-
-    /// The token of who wrote it.
-    #[must_use]
-    pub fn token(self) -> u64 {
-        self.0 >> COUNT_BITS
-    }
-
-    /// The next place of the same tenure; none after some millions.
-    #[must_use]
-    pub fn next(self) -> Option<Self> {
-        let next = Self(self.0 + 1);
-        (next.token() == self.token()).then_some(next)
-    }
-}
+use crate::disk::replace_file;
 
 /// What an entry changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Change {
-    /// A new leader begins.
+pub(crate) enum Change {
+    /// A tenure begins. A follower has joined it once it has this entry.
     Begin,
-    /// A key gets a value.
     Put {
-        /// The key.
         key: String,
-        /// The value, as the shard's format has it.
+        /// As the log's format has it.
         value: String,
     },
-    /// Values are stored in this format from here on.
+    /// Converts all values to this format. One entry, so that no copy has half of it.
     Format(u32),
-    /// The keys of these slots go to another shard.
-    Split {
-        /// The shard.
-        into: GroupName,
-        /// The slots.
-        slots: Slots,
-    },
-    /// The keys of these slots come from another shard: first they are cleared.
-    Take {
-        /// The slots.
-        slots: Slots,
-    },
+    /// Removes the keys of these slots, before those of another shard are written.
+    Clear(Slots),
 }
 
-/// One change, and who made it.
+/// Two logs with an entry at the same position are the same up to there, except for values that one
+/// of them has compacted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
-    /// Its place.
-    pub at: At,
-    /// The node that led when it was written.
-    pub by: NodeName,
-    /// What it changes.
-    pub change: Change,
+pub(crate) struct Entry {
+    pub(crate) at: DataPosition,
+    pub(crate) change: Change,
 }
 
-/// A shard's log.
+/// The file's first line is the copy's id, so the id is lost with the data.
 #[derive(Debug)]
-pub struct Log {
+pub(crate) struct Log {
+    path: PathBuf,
     file: File,
+    data: DataId,
+    confirmed: Revision,
     entries: Vec<Entry>,
-    /// Where each entry ends in the file.
-    ends: Vec<u64>,
     keys: BTreeMap<String, String>,
     format: u32,
-    /// Keys that went to other shards, as they were, and how this log then goes on.
-    given: BTreeMap<GroupName, Vec<Change>>,
-    /// Keys of this slot and those after it belong to another shard.
-    limit: u32,
+    /// Entries up to here are never dropped again, as far as this node has heard.
+    pub(crate) acknowledged: DataPosition,
+}
+
+/// Values of format 2 begin with their length.
+fn encode(value: &str, format: u32) -> String {
+    match format {
+        1 => value.to_owned(),
+        _ => format!("{}:{value}", value.len()),
+    }
+}
+
+fn decode(value: &str, format: u32) -> &str {
+    let split = value.split_once(':').filter(|_| format > 1);
+    split.map_or(value, |(_, value)| value)
+}
+
+fn lines<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> io::Result<Vec<u8>> {
+    let mut text = Vec::new();
+    for entry in entries {
+        serde_json::to_writer(&mut text, entry)?;
+        text.push(b'\n');
+    }
+    Ok(text)
 }
 
 impl Log {
-    /// Opens a log, or makes an empty one. A last line that was cut short is dropped.
-    ///
-    /// # Errors
-    /// If the file cannot be read or written, or is no log.
-    pub fn open(path: &Path) -> io::Result<Self> {
-        let mut file = File::options()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path)?;
-        let mut text = String::new();
-        file.read_to_string(&mut text)?;
+    /// Opens a log, or creates an empty one. A last line that was cut short is dropped.
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+        if !path.try_exists()? {
+            let id = serde_json::to_string(&new_data_id())?;
+            replace_file(path, format!("{id}\n").as_bytes())?;
+        }
+        let bytes = std::fs::read(path)?;
+        let end = bytes.iter().rposition(|it| *it == b'\n').unwrap_or(0);
+        let mut lines = bytes[..end].split(|it| *it == b'\n');
+        let confirmed = match std::fs::read(path.with_extension("confirmed")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Revision::ZERO,
+            text => serde_json::from_slice(&text?)?,
+        };
         let mut log = Self {
-            file,
+            path: path.to_owned(),
+            file: File::options().append(true).open(path)?,
+            data: serde_json::from_slice(lines.next().unwrap_or_default())?,
+            confirmed,
             entries: Vec::new(),
-            ends: Vec::new(),
             keys: BTreeMap::new(),
             format: 1,
-            given: BTreeMap::new(),
-            limit: SLOTS,
+            acknowledged: DataPosition::default(),
         };
-        let mut end = 0;
-        for line in text
-            .split_inclusive('\n')
-            .filter(|line| line.ends_with('\n'))
-        {
-            end += line.len() as u64;
-            log.take(serde_json::from_str(line)?, end);
+        for line in lines {
+            log.apply(serde_json::from_slice(line)?);
         }
-        log.file.set_len(end)?;
-        log.file.seek(io::SeekFrom::Start(end))?;
+        log.file.set_len(end as u64 + 1)?;
+        // The last process may have died before its sync.
+        log.file.sync_data()?;
         Ok(log)
     }
 
-    fn take(&mut self, entry: Entry, end: u64) {
+    fn apply(&mut self, entry: Entry) {
         match &entry.change {
             Change::Begin => {}
-            Change::Put { key, value } => {
-                self.keys.insert(key.clone(), value.clone());
+            Change::Put { key, value } => drop(self.keys.insert(key.clone(), value.clone())),
+            Change::Format(format) => {
+                for value in self.keys.values_mut() {
+                    *value = encode(decode(value, self.format), *format);
+                }
+                self.format = *format;
             }
-            Change::Format(format) => self.format = *format,
-            Change::Split { into, slots } => {
-                let (given, kept) = std::mem::take(&mut self.keys)
-                    .into_iter()
-                    .partition(|(key, _)| slots.contains(slot_of(key.as_bytes())));
-                let given: BTreeMap<String, String> = given;
-                let puts = given
-                    .into_iter()
-                    .map(|(key, value)| Change::Put { key, value });
-                let changes = [Change::Format(self.format)].into_iter().chain(puts);
-                self.given.insert(into.clone(), changes.collect());
-                self.keys = kept;
-                self.limit = slots.from;
-            }
-            Change::Take { slots } => {
-                self.keys
-                    .retain(|key, _| !slots.contains(slot_of(key.as_bytes())));
-                self.limit = slots.to;
+            Change::Clear(slots) => {
+                let keys = &mut self.keys;
+                keys.retain(|key, _| !slots.contains(slot_of(key.as_bytes())));
             }
         }
         self.entries.push(entry);
-        self.ends.push(end);
     }
 
     /// Appends entries, and syncs them to the disk.
-    ///
-    /// # Errors
-    /// If the disk fails. The log must be opened again.
-    pub fn append(&mut self, entries: &[Entry]) -> io::Result<()> {
-        let mut text = Vec::new();
-        let begin = self.ends.last().copied().unwrap_or(0);
-        let mut ends = Vec::new();
-        for entry in entries {
-            serde_json::to_writer(&mut text, entry)?;
-            text.push(b'\n');
-            ends.push(begin + text.len() as u64);
-        }
-        self.file.write_all(&text)?;
-        self.file.sync_data()?;
-        for (entry, end) in entries.iter().zip(ends) {
-            self.take(entry.clone(), end);
+    pub(crate) fn append(&mut self, entries: Vec<Entry>) -> io::Result<()> {
+        if !entries.is_empty() {
+            self.file.write_all(&lines(&entries)?)?;
+            self.file.sync_data()?;
+            entries.into_iter().for_each(|entry| self.apply(entry));
         }
         Ok(())
     }
 
-    /// Drops the entries after a place: their leader never acknowledged them.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn cut(&mut self, last: At) -> io::Result<()> {
-        let kept = self.entries.partition_point(|entry| entry.at <= last);
-        let end = if kept == 0 { 0 } else { self.ends[kept - 1] };
-        self.file.set_len(end)?;
-        self.file.seek(io::SeekFrom::Start(end))?;
-        self.file.sync_data()?;
-        let entries: Vec<_> = self.entries.drain(..).take(kept).collect();
-        let ends: Vec<_> = self.ends.drain(..).take(kept).collect();
-        self.keys.clear();
-        self.given.clear();
-        (self.format, self.limit) = (1, SLOTS);
-        for (entry, end) in entries.into_iter().zip(ends) {
-            self.take(entry, end);
-        }
+    /// Appends changes as the leader.
+    fn write(&mut self, token: FencingToken, changes: Vec<Change>) -> io::Result<()> {
+        let offsets = self.position().offset + 1..;
+        let entries = changes
+            .into_iter()
+            .zip(offsets)
+            .map(|(change, offset)| Entry {
+                at: DataPosition { token, offset },
+                change,
+            });
+        self.append(entries.collect())
+    }
+
+    pub(crate) fn put(&mut self, key: &str, value: &str) -> io::Result<()> {
+        let (key, value) = (key.to_owned(), encode(value, self.format));
+        self.write(self.position().token, vec![Change::Put { key, value }])
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Option<String> {
+        Some(decode(self.keys.get(key)?, self.format).to_owned())
+    }
+
+    /// Stores all values in a format, as the leader.
+    pub(crate) fn convert(&mut self, format: u32) -> io::Result<()> {
+        self.write(self.position().token, vec![Change::Format(format)])
+    }
+
+    /// Replaces the file by one with fewer entries.
+    fn rewrite(&mut self, entries: Vec<u8>) -> io::Result<()> {
+        let mut text = serde_json::to_vec(&self.data)?;
+        text.push(b'\n');
+        text.extend(entries);
+        replace_file(&self.path, &text)?;
+        let acknowledged = self.acknowledged;
+        *self = Self::open(&self.path)?;
+        self.acknowledged = acknowledged;
         Ok(())
     }
 
-    /// Drops values that were overwritten up to a place, which has to be committed.
-    ///
-    /// # Errors
-    /// If the disk fails. The log must be opened again.
-    pub fn compact(&mut self, path: &Path, committed: At) -> io::Result<()> {
-        let mut overwritten: BTreeSet<&str> = BTreeSet::new();
+    /// Drops the entries after a position. The leader lacks them, so nobody acknowledged them.
+    pub(crate) fn truncate(&mut self, last: DataPosition) -> io::Result<()> {
+        self.rewrite(lines(self.entries.iter().filter(|entry| entry.at <= last))?)
+    }
+
+    /// Drops values that acknowledged writes have overwritten.
+    pub(crate) fn compact(&mut self) -> io::Result<()> {
+        let mut overwritten = BTreeSet::new();
         let mut later = None;
-        let mut text = Vec::new();
         let mut kept = Vec::new();
         for entry in self.entries.iter().rev() {
             // The last entry of each tenure tells other logs how far it went.
-            let is_last = later.replace(entry.at.token()) != Some(entry.at.token());
+            let is_last = later.replace(entry.at.token) != Some(entry.at.token);
             let is_needed = match &entry.change {
-                Change::Put { key, .. } if entry.at <= committed => overwritten.insert(key),
-                Change::Put { .. } | Change::Begin => true,
-                // They apply to the values before them.
-                Change::Format(_) | Change::Split { .. } | Change::Take { .. } => {
-                    overwritten.clear();
-                    true
-                }
+                Change::Put { key, .. } if entry.at <= self.acknowledged => overwritten.insert(key),
+                _ => true,
             };
             if is_needed || is_last {
                 kept.push(entry);
             }
         }
-        for entry in kept.into_iter().rev() {
-            serde_json::to_writer(&mut text, entry)?;
-            text.push(b'\n');
-        }
-        let new = path.with_extension(NEW);
-        let mut file = File::create(&new)?;
-        file.write_all(&text)?;
-        file.sync_all()?;
-        std::fs::rename(&new, path)?;
-        File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()?;
-        *self = Self::open(path)?;
-        Ok(())
+        self.rewrite(lines(kept.into_iter().rev())?)
     }
 
-    /// The last entry's place.
-    #[must_use]
-    pub fn last(&self) -> At {
-        self.entries.last().map_or(At::default(), |entry| entry.at)
-    }
-
-    /// All entries.
-    #[must_use]
-    pub fn entries(&self) -> &[Entry] {
-        &self.entries
-    }
-
-    /// The entries after a place, or the last place before it if no entry is there.
-    ///
-    /// # Errors
-    /// The place up to which another log may be the same.
-    pub fn after(&self, at: At) -> Result<&[Entry], At> {
-        let next = self.entries.partition_point(|entry| entry.at <= at);
-        let found = if next == 0 {
-            At::default()
-        } else {
-            self.entries[next - 1].at
-        };
-        // An entry that was compacted, if its tenure went on after it.
-        let later = self.entries.get(next);
-        if found == at || later.is_some_and(|later| later.at.token() == at.token()) {
-            Ok(&self.entries[next..])
+    /// The entries that a follower at `at` lacks, or else the position that it must go back to.
+    pub(crate) fn after(&self, at: DataPosition) -> Result<&[Entry], DataPosition> {
+        let (before, after) =
+            (self.entries).split_at(self.entries.partition_point(|it| it.at <= at));
+        let found = before.last().map(|entry| entry.at).unwrap_or_default();
+        // The entry at `at` was compacted, if its tenure went on after it.
+        let goes_on = after.first().is_some_and(|next| next.at.token == at.token);
+        if found == at || goes_on {
+            Ok(after)
         } else {
             Err(found)
         }
     }
+}
 
-    /// The value of a key.
-    #[must_use]
-    pub fn get(&self, key: &str) -> Option<&String> {
-        self.keys.get(key)
+impl ReplicaLog for Log {
+    fn data_id(&self) -> DataId {
+        self.data
     }
 
-    /// All keys, with their values.
-    pub fn keys(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.keys.iter()
+    fn position(&self) -> DataPosition {
+        self.entries
+            .last()
+            .map(|entry| entry.at)
+            .unwrap_or_default()
     }
 
-    /// How the log of a shard begins that split off from this one, if it did.
-    #[must_use]
-    pub fn given(&self, to: &GroupName) -> Option<&Vec<Change>> {
-        self.given.get(to)
+    fn begin(&mut self, token: FencingToken) -> io::Result<()> {
+        self.write(token, vec![Change::Begin])
     }
 
-    /// The format of values.
-    #[must_use]
-    pub fn format(&self) -> u32 {
-        self.format
+    fn take_slots(&mut self, slots: Slots, from: &Self) -> io::Result<()> {
+        let format = self.format.max(from.format);
+        let keys = from.keys.iter();
+        let puts = keys
+            .filter(|(key, _)| slots.contains(slot_of(key.as_bytes())))
+            .map(|(key, value)| Change::Put {
+                key: key.clone(),
+                value: encode(decode(value, from.format), format),
+            });
+        let changes = [Change::Clear(slots), Change::Format(format)];
+        self.write(
+            self.position().token,
+            changes.into_iter().chain(puts).collect(),
+        )
     }
 
-    /// Whether the keys of a slot have gone to another shard.
-    #[must_use]
-    pub fn has_given(&self, slot: u32) -> bool {
-        slot >= self.limit
+    fn confirmed(&self) -> Revision {
+        self.confirmed
+    }
+
+    fn store_confirmed(&mut self, version: Revision) -> io::Result<()> {
+        self.confirmed = version;
+        let text = serde_json::to_vec(&version)?;
+        replace_file(&self.path.with_extension("confirmed"), &text)
     }
 }
 
@@ -310,66 +258,58 @@ impl Log {
 mod tests {
     use super::*;
 
-    fn put(at: At, key: &str, value: &str) -> Entry {
-        Entry {
-            at,
-            by: NodeName::new("n1").unwrap(),
-            change: Change::Put {
-                key: key.to_owned(),
-                value: value.to_owned(),
-            },
-        }
+    fn at(token: u64, offset: u64) -> DataPosition {
+        let token = FencingToken(token);
+        DataPosition { token, offset }
     }
 
     #[test]
-    fn log_comes_back_without_what_was_cut_short() {
+    fn log_comes_back_with_its_id_and_without_what_was_cut_short() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("log");
-        let first = At::begin(7).next().unwrap();
-        let second = first.next().unwrap();
+        let path = directory.path().join("0.log");
         let mut log = Log::open(&path).unwrap();
-        log.append(&[put(first, "a", "1"), put(second, "a", "2")])
-            .unwrap();
-        assert_eq!(log.after(first).unwrap().len(), 1);
-        assert_eq!(log.after(At::begin(8)), Err(second));
-        log.cut(first).unwrap();
-        assert_eq!((log.last(), log.get("a").unwrap().as_str()), (first, "1"));
-        drop(log);
-        let mut file = File::options().append(true).open(&path).unwrap();
-        file.write_all(b"{\"at\":").unwrap();
+        let data = log.data_id();
+        log.begin(FencingToken(7)).unwrap();
+        log.put("a", "1").unwrap();
+        log.put("a", "2").unwrap();
+        log.store_confirmed(Revision(9)).unwrap();
+        assert_eq!(log.after(at(7, 2)).unwrap().len(), 1);
+        assert_eq!(log.after(at(8, 9)), Err(at(7, 3)));
+        log.truncate(at(7, 2)).unwrap();
+        log.file.write_all(b"{\"at\":").unwrap();
         let mut log = Log::open(&path).unwrap();
-        assert_eq!(log.last(), first);
-        log.append(&[put(second, "b", "3")]).unwrap();
-        assert_eq!(Log::open(&path).unwrap().entries().len(), 2);
+        assert_eq!(
+            (log.position(), log.get("a").unwrap()),
+            (at(7, 2), "1".into())
+        );
+        assert_eq!((log.data_id(), log.confirmed()), (data, Revision(9)));
+        log.put("b", "3").unwrap();
+        assert_eq!(Log::open(&path).unwrap().entries.len(), 3);
+        std::fs::remove_file(&path).unwrap();
+        assert_ne!(Log::open(&path).unwrap().data_id(), data);
     }
 
     #[test]
     fn compacted_log_has_the_same_values_and_goes_with_logs_that_are_not() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("log");
-        let mut log = Log::open(&path).unwrap();
-        let places: Vec<At> = [7, 9]
-            .into_iter()
-            .flat_map(|token| (1..=4).map(move |count| At(At::begin(token).0 + count)))
-            .collect();
-        let writes = places.iter().zip(0..);
-        let writes = writes.map(|(at, n)| put(*at, ["a", "b"][n % 2], &n.to_string()));
-        log.append(&writes.collect::<Vec<_>>()).unwrap();
-        log.compact(&path, places[6]).unwrap();
-        let left: Vec<At> = log.entries().iter().map(|entry| entry.at).collect();
-        assert_eq!(left, [places[3], places[5], places[6], places[7]]);
-        let value = |key| log.get(key).unwrap().as_str();
-        assert_eq!((value("a"), value("b")), ("6", "7"));
-        assert_eq!(log.after(places[1]).unwrap().len(), 4);
-        let never_acknowledged = places[3].next().unwrap();
-        assert_eq!(log.after(never_acknowledged), Err(places[3]));
-        assert_eq!(Log::open(&path).unwrap().entries(), log.entries());
-    }
-
-    #[test]
-    fn place_counts_within_a_tenure_and_rises_with_tokens() {
-        let last = At(At::begin(4).0 - 1);
-        assert_eq!((last.token(), last.next()), (3, None));
-        assert!(At::begin(4) > last);
+        let mut log = Log::open(&directory.path().join("0.log")).unwrap();
+        for token in [7, 9] {
+            log.begin(FencingToken(token)).unwrap();
+            for key in ["a", "a", "b", "a"] {
+                log.put(key, &format!("{token}:{}", log.position().offset))
+                    .unwrap();
+            }
+            log.convert(2).unwrap();
+        }
+        log.acknowledged = at(9, 10);
+        log.compact().unwrap();
+        let left: Vec<_> = log.entries.iter().map(|it| it.at.offset).collect();
+        assert_eq!(left, [1, 6, 7, 9, 10, 11, 12]);
+        assert_eq!(
+            (log.get("a").unwrap(), log.get("b").unwrap()),
+            ("9:10".into(), "9:9".into())
+        );
+        assert_eq!(log.after(at(7, 3)).unwrap().len(), 6);
+        assert_eq!(log.after(at(7, 7)), Err(at(7, 6)));
     }
 }

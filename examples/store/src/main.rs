@@ -44,6 +44,7 @@ async fn main() -> anyhow::Result<()> {
         directory: directory.into(),
         endpoints,
         ttl: Duration::from_secs(5),
+        journal: None,
     };
     run(options, stop).await
 }

@@ -2,13 +2,13 @@
 
 use std::io;
 
-use quorate_client::{GroupName, NodeName};
+use quorate_client::{DataPosition, Member, ShardKey};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::log::{At, Entry};
+use crate::log::Entry;
 
 /// A question.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -23,11 +23,9 @@ pub(crate) enum Question {
     },
     /// A follower has everything up to `last` on its disk, and wants more.
     Pull {
-        shard: GroupName,
-        node: NodeName,
-        last: At,
-        /// Whether it may lead later, so that writes have to reach its disk.
-        counts: bool,
+        shard: ShardKey,
+        follower: Member,
+        last: DataPosition,
     },
 }
 
@@ -43,17 +41,14 @@ pub(crate) enum Answer {
     /// The write may be lost, or not.
     Unknown,
     Entries {
-        /// The leader's token.
-        token: u64,
+        leader: DataPosition,
         entries: Vec<Entry>,
-        committed: At,
-        /// Whether writes wait for this follower, so that it may lead later.
-        counts: bool,
+        acknowledged: DataPosition,
     },
-    /// The follower has entries that were never acknowledged: drop those after this place.
+    /// The follower has entries that were never acknowledged: drop those after `last`.
     Back {
-        token: u64,
-        last: At,
+        leader: DataPosition,
+        last: DataPosition,
     },
 }
 

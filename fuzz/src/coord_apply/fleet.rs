@@ -52,7 +52,17 @@ impl World {
                 }),
             });
         }
+        let has_sets = input.below(2) == 1;
         for (session, node) in self.node_sessions() {
+            if has_sets {
+                let (set, stored) = (set.clone(), Vec::new());
+                let offer = quorate_coord::ShardCommand::HostReplicas {
+                    session,
+                    set,
+                    stored,
+                };
+                self.apply_internal(Command::Shards(offer));
+            }
             self.apply_internal(Command::HostShards {
                 session,
                 set: set.clone(),
@@ -66,6 +76,7 @@ impl World {
     pub(super) fn obey(&mut self) {
         for (session, _) in self.node_sessions() {
             self.apply_internal(self.contend_for_shards(session));
+            self.obey_assignments(session);
             let position = Position(5);
             let mut reports = Vec::new();
             for held in self

@@ -35,7 +35,7 @@ impl World {
         NodeName::new(&format!("n{}", input.below(5))).expect("it is a name")
     }
 
-    fn tenure(&self, input: &mut Input<'_>) -> TenureId {
+    pub(super) fn tenure(&self, input: &mut Input<'_>) -> TenureId {
         let name = Self::group(input);
         let known = self.state.group(&name).and_then(|group| group.tenure_key());
         match known {

@@ -33,7 +33,11 @@ impl World {
 
     fn shard_action(&self, input: &mut Input<'_>) -> ShardAction {
         let shard = Self::shard(input);
-        match input.below(12) {
+        match input.below(15) {
+            12.. => ShardAction::Set {
+                shard,
+                step: Self::set_step(input),
+            },
             0 => ShardAction::Unite { shard },
             1 => ShardAction::CancelMerge { shard },
             2 => ShardAction::ForgetHost {

@@ -102,6 +102,11 @@ enum Verb {
         /// Name of the user.
         user: String,
     },
+    /// Free the name of a node and of its agent, so that another user can take it.
+    ReleaseName {
+        /// Name of the node.
+        node: String,
+    },
     /// Remove a user with all roles.
     RemoveUser {
         /// Name of the user.
@@ -209,6 +214,12 @@ impl AccessArgs {
                 client.kv().change_password(name, &password).await?;
                 let said = format!("the password of `{name}` is changed");
                 context.done(&Named { user: name }, &said)
+            }
+            Verb::ReleaseName { node } => {
+                let done = client
+                    .release_name(&crate::context::node_name(node)?)
+                    .await?;
+                context.done(&done, &format!("the name `{node}` is free"))
             }
             Verb::RemoveUser {
                 user: name,

@@ -14,6 +14,7 @@
 //! COMMAND runs once for each tenure. After it was stopped, the tenure is released and this node
 //! contends again.
 
+mod position;
 mod run;
 
 use std::collections::BTreeMap;
@@ -21,8 +22,8 @@ use std::time::Duration;
 
 use quorate_client::{
     ApiErrorKind, Client, ContenderSpec, Error, ErrorKind, GroupName, GroupSpec, Leadership,
-    LostCause, NodeName, NodeSpec, Position, ProposedConfiguration, Session, SessionEvent,
-    SessionEvents, SessionOptions,
+    LostCause, NodeName, NodeSpec, ProposedConfiguration, Session, SessionEvent, SessionEvents,
+    SessionOptions,
 };
 use tokio::task::JoinSet;
 
@@ -32,6 +33,7 @@ use crate::context::{Context, group_name, node_name};
 use crate::exit::{Code, Failure};
 use crate::input::{List, pairs, words};
 use crate::signals::StopSignals;
+use position::Positions;
 use run::{Ended, Runs};
 
 #[derive(Clone, Debug, clap::Args)]
@@ -66,6 +68,11 @@ pub(crate) struct ContendArgs {
     /// Address of COMMAND for its clients, published while it leads; can be repeated.
     #[arg(long, value_name = "ADDRESS", value_parser = words)]
     publish: Vec<List<String>>,
+    /// Shell command that prints how new this node's data is, for groups with the freshest policy:
+    /// OFFSET, or TOKEN OFFSET with the fencing token of the last write. It finds QUORATE_GROUP and
+    /// the poll's QUORATE_FENCING_TOKEN in its environment, and has 5 s. Without it the position is 0.
+    #[arg(long, value_name = "SCRIPT")]
+    position_command: Option<String>,
 }
 
 /// Why the work under one session ended.
@@ -243,12 +250,19 @@ impl ContendArgs {
         // Releases wait for the servers in their own tasks: other guards need new deadlines
         // meanwhile.
         let mut partings: JoinSet<Result<(), Error>> = JoinSet::new();
+        let positions = Positions {
+            command: self.position_command.clone(),
+            session: session.clone(),
+        };
         while !(standing.groups.is_empty() && partings.is_empty()) {
             let ended = tokio::select! {
                 event = events.next() => match event {
                     None => return Ok(Over::SessionLost(LostCause::SessionGone)),
                     Some(SessionEvent::SessionLost { cause }) => return Ok(Over::SessionLost(cause)),
-                    Some(event) => on_event(event, runs)?,
+                    Some(event) => {
+                        positions.answer(&event);
+                        on_event(event, runs)?
+                    }
                 },
                 ended = runs.next_end() => Some(ended?),
                 Some(parted) = partings.join_next() => {
@@ -337,11 +351,6 @@ fn on_event(event: SessionEvent, runs: &mut Runs) -> anyhow::Result<Option<(Lead
     match event {
         SessionEvent::Active { leadership, .. } | SessionEvent::Confirmed { leadership } => {
             runs.start(&leadership)?;
-        }
-        // COMMAND has no position, and needs no preparation.
-        SessionEvent::Poll { leadership, .. } => drop(leadership.polled(Position(0))),
-        SessionEvent::Elected { leadership, .. } | SessionEvent::CatchUp { leadership } => {
-            drop(leadership.ready(Position(0)));
         }
         SessionEvent::HandoverRequested { leadership, .. } => {
             let is_running = runs.hand_over(&leadership);

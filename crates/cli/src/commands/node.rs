@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use quorate_client::Client;
-use quorate_client::api::{NodeAdmission, NodeView};
+use quorate_client::api::{NodeAdmission, NodeView, Phase};
 use quorate_types::{GroupName, NodeName};
 use serde::Serialize;
 
@@ -289,7 +289,8 @@ async fn follow_drain(
         let wait = deadline.saturating_duration_since(Instant::now());
         if wait.is_zero() {
             progress.end();
-            return Ok((moves, left));
+            // Between two tenures of a group that keeps coming back, the node holds nothing.
+            return Ok((moves, left.max(held.len())));
         }
         // Wake up regularly, in case the last change came before the node's count.
         match tokio::time::timeout(wait.min(Duration::from_millis(100)), watching.next()).await {
@@ -298,7 +299,13 @@ async fn follow_drain(
                 // nothing happens: perhaps nobody else can lead them.
                 quiet += 1;
                 if left == 0 && quiet >= QUIET_MAX {
-                    held.clear();
+                    // A poll may give its group back to this node.
+                    let follower = watching.follower();
+                    held.retain(|name| {
+                        follower
+                            .get(name)
+                            .is_some_and(|it| it.phase == Phase::Polling)
+                    });
                 }
             }
             Ok(change) => {

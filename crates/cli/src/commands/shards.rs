@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use quorate_client::api::{
-    ApiErrorKind, ElectionPolicy, ReplicaStatus, ReplicaView, ShardHostView, ShardList, ShardView,
+    ApiErrorKind, ElectionPolicy, ReplicaStatus, ReplicaView, SetHealth, ShardHostView, ShardList,
+    ShardView,
 };
-use quorate_client::{GroupName, ShardMove, ShardOrder, ShardSpec};
+use quorate_client::{ErrorKind, GroupName, ShardMove, ShardOrder, ShardSpec};
 use serde::Serialize;
 
 use crate::args::{Careful, duration};
@@ -77,7 +78,8 @@ enum Verb {
         #[command(flatten)]
         careful: Careful,
     },
-    /// Give a shard the slots and the data of the next one, which then ends.
+    /// Give a shard the slots and the data of the next one, which then ends. Also calls off a split
+    /// that waits for the shard's leader.
     Merge {
         /// The shard that stays.
         shard: String,
@@ -129,8 +131,9 @@ struct PlacingArgs {
     /// How long a node may be away before others get its replicas [default: 10m].
     #[arg(long, value_name = "TIME", value_parser = duration)]
     away_max: Option<Duration>,
-    /// Elect the replica with the newest data, once this many have said how new theirs are. 0: elect
-    /// any.
+    /// How many replicas must say how new their data is before the newest is elected. A write then
+    /// needs REPLICAS - ANSWERS besides the leader. 0: a majority has each write; but nodes without
+    /// replica sets are not asked, and any is elected.
     #[arg(long, value_name = "ANSWERS")]
     freshest: Option<u32>,
 }
@@ -294,9 +297,22 @@ fn show_preview(context: &Context, preview: &Preview) -> anyhow::Result<u8> {
 }
 
 async fn list_sets(context: &Context) -> anyhow::Result<u8> {
-    let list = context.client()?.list_shards(None).await?;
+    #[derive(Serialize)]
+    struct Shown<'a> {
+        #[serde(flatten)]
+        list: &'a ShardList,
+        health: &'a [SetHealth],
+    }
+    let client = context.client()?;
+    let list = client.list_shards(None).await?;
+    let health = match client.shard_health().await {
+        // A server of 0.2.0.
+        Err(error) if *error.kind() == ErrorKind::Invalid => Vec::new(),
+        health => health?,
+    };
     if context.format() == Format::Json {
-        output::json(&list)?;
+        let (list, health) = (&list, &health[..]);
+        output::json(&Shown { list, health })?;
         return Ok(0);
     }
     let mut sets = Table::new(&[
@@ -306,8 +322,11 @@ async fn list_sets(context: &Context) -> anyhow::Result<u8> {
         "SPREAD",
         "MOVING",
         "WITHOUT LEADER",
+        "SHORT OF REPLICAS",
+        "STUCK",
     ]);
     for set in &list.sets {
+        let health = health.iter().find(|it| it.set == set.set);
         sets.row([
             set.set.to_string(),
             set.shards.to_string(),
@@ -315,6 +334,8 @@ async fn list_sets(context: &Context) -> anyhow::Result<u8> {
             or_dash(set.spec.spread.as_ref()),
             set.moving.to_string(),
             set.unled.to_string(),
+            or_dash(health.map(|it| it.under_replicated)),
+            or_dash(health.map(|it| it.stuck)),
         ]);
     }
     output::table(&sets)?;

@@ -509,3 +509,35 @@ fn without_a_majority_of_the_servers_it_ends_within_its_timeout() {
         asked.elapsed()
     );
 }
+
+#[test]
+fn the_node_whose_command_prints_the_newest_position_leads() {
+    let cluster = Cluster::start();
+    let create = [
+        "group",
+        "create",
+        "db",
+        "--policy",
+        "freshest",
+        "--answers-min",
+        "3",
+    ];
+    cluster.run(&create).ok();
+    let start = |name, position| {
+        Contender::start(
+            &cluster,
+            name,
+            &["--position-command", position],
+            "db",
+            NOTING,
+        )
+    };
+    let nodes = [
+        start("a", "echo 3 900"),
+        start("b", "echo 4 10"),
+        start("c", "echo 950"),
+    ];
+    eventually("the later token wins", || {
+        notes(&nodes[1].notes).first().and_then(|it| leads(it))
+    });
+}

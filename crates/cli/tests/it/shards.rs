@@ -19,12 +19,7 @@ impl Store {
         eventually("the servers know shards", || {
             (cluster.run(&create).code == 0).then_some(())
         });
-        let nodes = names.iter().map(|name| {
-            let data = cluster.directory().join(name);
-            let data = data.to_str().unwrap();
-            Process::spawn(&mut cluster.quorate(&["__demo-store", name, &name[..1], data]))
-        });
-        let nodes = nodes.collect();
+        let nodes = names.iter().map(|name| spawn(&cluster, name)).collect();
         let store = Self { cluster, nodes };
         store.until("all shards are hosted and led", |shards| {
             shards.len() == 4 && shards.iter().all(|it| it["replicas"][1].is_object())
@@ -46,6 +41,12 @@ impl Store {
             (is_settled && is_so(&shards)).then_some(())
         });
     }
+}
+
+fn spawn(cluster: &Cluster, name: &str) -> Process {
+    let data = cluster.directory().join(name);
+    let data = data.to_str().unwrap();
+    Process::spawn(&mut cluster.quorate(&["__demo-store", name, &name[..1], data]))
 }
 
 fn is_on(shard: &Value, node: &str) -> bool {
@@ -109,9 +110,69 @@ fn what_cannot_be_done_with_a_shard_is_said() {
 #[test]
 fn the_demo_store_loses_no_write() {
     let said = run(quorate().args(["demo", "store"])).ok();
-    assert_eq!(said.lines().count(), 8, "{said}");
+    assert_eq!(said.lines().count(), 10, "{said}");
     assert!(
-        said.contains("no acknowledged write of 400 keys is lost"),
+        said.contains("is lost, and no two nodes led a shard at once"),
         "{said}"
     );
+}
+
+#[test]
+fn shards_that_lost_all_copies_wait_until_an_operator_accepts_it() {
+    let mut store = Store::start(&["a1", "b1"]);
+    let accept = |store: &Store, words: &[&str]| {
+        store
+            .cluster
+            .run(&[&["accept-loss", "store"], words].concat())
+    };
+    accept(&store, &["--yes"]).fails(4, "is blocked");
+    store.nodes.iter_mut().for_each(Process::kill);
+    for name in ["a1", "b1"] {
+        std::fs::remove_dir_all(store.cluster.directory().join(name)).unwrap();
+        store.nodes.push(spawn(&store.cluster, name));
+    }
+    eventually("all shards say why they are blocked", || {
+        let shown = accept(&store, &[]).ok();
+        (shown.matches("no data on").count() == 4 && !shown.contains("no answer")).then_some(())
+    });
+    let why = store.cluster.run(&["why", "store/0001"]).ok();
+    assert!(why.contains("quorate accept-loss store/0001"), "{why}");
+    let status = store.cluster.run(&["status"]).out;
+    assert!(status.contains("4 shards are without a leader"), "{status}");
+    eventually("the loss is accepted for all", || {
+        accept(&store, &["--yes"]);
+        accept(&store, &[])
+            .ok()
+            .contains("no group is blocked")
+            .then_some(())
+    });
+    store.until("all shards are led again", |shards| shards.len() == 4);
+}
+
+#[test]
+fn nodes_that_are_pointed_at_another_cluster_delete_nothing() {
+    let mut old = Store::start(&["a1", "b1"]);
+    old.nodes.iter_mut().for_each(Process::kill);
+    let files = |directory: &std::path::Path| {
+        let files = std::fs::read_dir(directory)
+            .unwrap()
+            .map(|it| it.unwrap().path());
+        let logs = files.filter(|it| it.extension().is_some_and(|it| it == "log"));
+        logs.map(|it| (std::fs::read(&it).unwrap(), it))
+            .collect::<Vec<_>>()
+    };
+    let disk = old.cluster.directory().join("a1");
+    let before = files(&disk);
+    let mut new = Store::start(&["a2", "b1"]);
+    let words = ["__demo-store", "a1", "a", disk.to_str().unwrap()];
+    new.nodes
+        .push(Process::spawn(&mut new.cluster.quorate(&words)));
+    new.until("a1 has its share", |shards| {
+        shards.iter().filter(|it| is_on(it, "a1")).count() == 2
+    });
+    new.shards("delete store --yes").ok();
+    eventually("only the other cluster's logs are left", || {
+        (files(&disk).len() == 4).then_some(())
+    });
+    assert!(before.iter().all(|file| files(&disk).contains(file)));
 }

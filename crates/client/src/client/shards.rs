@@ -9,7 +9,7 @@ use quorate_wire::api::{
 };
 
 use super::Client;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 
 impl Client {
     /// Creates a set of shards, each with a group named `SET/NUMBER`.
@@ -36,14 +36,38 @@ impl Client {
         .await
     }
 
-    /// Reads the sets and the nodes that host shards; with a set, also its shards.
+    /// Reads the sets and the nodes that host shards; with a set, also its shards. A large set is
+    /// read in pages, which may be of different revisions.
     ///
     /// # Errors
     /// `Retry`: no server answered in time.
     pub async fn list_shards(&self, set: Option<&GroupName>) -> Result<ShardList, Error> {
-        let set = set.cloned();
-        self.ask_for_shards("list shards", |request| request.set.clone_from(&set))
-            .await
+        let at_once = |set: Option<&GroupName>| {
+            let set = set.cloned();
+            self.ask_for_shards("list shards", move |request| request.set.clone_from(&set))
+        };
+        let Some(set) = set else {
+            return at_once(None).await;
+        };
+        let mut page = match self.page_shards(set, 0).await {
+            Ok(page) if page.next_slot.is_some() => page,
+            // One page is read again, with its sets and nodes. A server of 0.2.0 has no pages.
+            Ok(_) => return at_once(Some(set)).await,
+            Err(error) if *error.kind() == ErrorKind::Invalid => return at_once(Some(set)).await,
+            Err(error) => return Err(error),
+        };
+        let mut list = match at_once(None).await {
+            // The caller may view only this set.
+            Err(error) if *error.kind() == ErrorKind::Denied => return at_once(Some(set)).await,
+            list => list?,
+        };
+        loop {
+            list.shards.append(&mut page.shards);
+            match page.next_slot {
+                Some(slot) => page = self.page_shards(set, slot).await?,
+                None => return Ok(list),
+            }
+        }
     }
 
     /// What an order would move, in [`ShardList::moves`].

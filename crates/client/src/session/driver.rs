@@ -7,10 +7,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
-use quorate_types::{ClusterId, RequestId};
+use quorate_types::{ClusterId, DriftBound, RequestId};
 use quorate_wire::ApiClient;
 use quorate_wire::api::{
-    ApiError, ApiErrorKind, ApiStream, CONTRACT, NodeDown, NodeUp, SessionKey,
+    ApiError, ApiErrorKind, ApiStream, CONTRACT, NodeDown, NodeUp, SessionDown, SessionKey,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -36,7 +36,9 @@ const ABANDON_MAX: Duration = Duration::from_secs(2);
 /// A stream on which the session is open.
 struct Stream {
     up: mpsc::Sender<NodeUp>,
-    down: ApiStream<NodeDown>,
+    down: ApiStream<SessionDown>,
+    /// The server's bound on clock rates, if it tells.
+    drift: Option<DriftBound>,
 }
 
 type Connecting = Pin<Box<dyn Future<Output = Result<(Stream, Opened), ApiError>> + Send>>;
@@ -49,7 +51,7 @@ enum Link {
 
 enum Step {
     Connected(Result<(Stream, Opened), ApiError>),
-    Down(Option<Result<NodeDown, ApiError>>),
+    Down(Option<Result<SessionDown, ApiError>>),
 }
 
 impl Link {
@@ -347,6 +349,9 @@ impl Driver {
             "session attached"
         );
         self.client.prefer(self.at);
+        if let Some(drift) = stream.drift {
+            self.shared.widen_drift(drift);
+        }
         self.failures = 0;
         self.backoff.reset();
         if let Some(opening) = self.opening.take() {
@@ -428,7 +433,40 @@ impl Driver {
         self.closed();
     }
 
-    fn on_down(&mut self, down: NodeDown) {
+    fn on_down(&mut self, down: SessionDown) {
+        match down {
+            SessionDown::Replica(seq, directive) => {
+                // First the events of earlier directives.
+                self.tell();
+                if self.shared.on_other_directive(seq) {
+                    self.shared.tell(SessionEvent::Replica { directive });
+                }
+            }
+            SessionDown::Standing {
+                directive_seq,
+                tenures,
+                replicas: directives,
+            } => {
+                if self.shared.hosts_replicas.load(Ordering::SeqCst)
+                    && directive_seq >= self.shared.processed()
+                {
+                    self.shared.announce_new(&self.events);
+                    self.shared
+                        .tell(SessionEvent::ReplicaStanding { directives });
+                }
+                self.on_plain(NodeDown::Standing {
+                    directive_seq,
+                    tenures,
+                });
+            }
+            other => other
+                .into_plain()
+                .into_iter()
+                .for_each(|it| self.on_plain(it)),
+        }
+    }
+
+    fn on_plain(&mut self, down: NodeDown) {
         if let NodeDown::KeptAlive { seq, .. } = &down {
             self.pace.answered(*seq, clock::now());
         }
@@ -515,8 +553,13 @@ impl Driver {
 async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiError> {
     let (up, up_rx) = mpsc::channel(UP_MAX);
     up.try_send(hello).expect("a new channel has room");
-    let mut down = api.node(ReceiverStream::new(up_rx)).await?;
-    match down.next().await {
+    let mut down = api.session(ReceiverStream::new(up_rx)).await?;
+    let first = down.next().await;
+    let drift = match &first {
+        Some(Ok(SessionDown::Opened(_, drift))) => Some(*drift),
+        _ => None,
+    };
+    match first.and_then(|it| it.map(SessionDown::into_plain).transpose()) {
         Some(Ok(NodeDown::Opened {
             session,
             ttl_ms,
@@ -529,7 +572,7 @@ async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiE
                 Duration::from_millis(ttl_ms_min_safe),
             );
             Ok((
-                Stream { up, down },
+                Stream { up, down, drift },
                 Opened {
                     session,
                     ttl,

@@ -1,6 +1,6 @@
 //! Events about a session, for its owner.
 
-use quorate_types::{GroupName, HostedShard, NodeName};
+use quorate_types::{GroupName, HostedShard, NodeName, ReplicaDirective};
 use quorate_wire::api::{Predecessor, TenureId};
 
 use crate::leadership::Leadership;
@@ -93,6 +93,17 @@ pub enum SessionEvent {
     Unhost {
         /// The shard.
         shard: GroupName,
+    },
+    /// An order about a shard, after [`Session::host_replicas`](crate::Session::host_replicas).
+    Replica {
+        /// The order.
+        directive: ReplicaDirective,
+    },
+    /// After a reconnect: all assignments, and the deletions that were not reported. A shard that is
+    /// missing here is no longer hosted, but its data stays.
+    ReplicaStanding {
+        /// The orders.
+        directives: Vec<ReplicaDirective>,
     },
     /// The session is over, with all its tenures. This is the last event.
     SessionLost {

@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) client: Client,
     /// Number of events that the owner has taken so far.
     pub(crate) taken: AtomicU64,
+    /// Whether the session has asked for directives about shards.
+    pub(crate) hosts_replicas: AtomicBool,
     /// The groups that the session contends for, as far as this side knows.
     standing: Mutex<IndexSet<GroupName, RandomState>>,
     /// Notified after each change of belief.
@@ -114,6 +116,7 @@ impl Shared {
             runtime: Handle::current(),
             client,
             taken: AtomicU64::new(0),
+            hosts_replicas: AtomicBool::new(false),
             standing: Mutex::default(),
             changed: Notify::new(),
             belief: Mutex::new(belief),
@@ -203,6 +206,18 @@ impl Shared {
             | NodeDown::RequestUnknown { .. }
             | NodeDown::Refused { .. } => {}
         }
+    }
+
+    /// Counts a directive about a shard, and returns whether it is the next one.
+    pub(crate) fn on_other_directive(&self, seq: quorate_types::DirectiveSeq) -> bool {
+        let mut belief = self.lock();
+        let is_next = belief.core.on_other_directive(seq);
+        self.publish_confirmation(&belief);
+        is_next
+    }
+
+    pub(crate) fn widen_drift(&self, drift: quorate_types::DriftBound) {
+        self.lock().core.widen_drift(drift);
     }
 
     pub(crate) fn begin_release(&self, tenure: &TenureId) {

@@ -3,12 +3,14 @@
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
 use quorate_coord::{
-    AccessChange, Command, Envelope, OperationAction, OperationActionKind, OperationCommand,
-    Outcome, ReplicaStep, Reply, RequestKey, ShardAction, ShardCommand, State,
+    AccessChange, Command, Envelope, NameCommand, OperationAction, OperationActionKind,
+    OperationCommand, Outcome, ReplicaStep, Reply, RequestKey, SetStep, ShardAction, ShardCommand,
+    State,
 };
 use quorate_types::{
-    ClusterTime, FeatureLevel, GroupName, NodeName, OperationNumber, OperationOrder, RequestId,
-    Revision, ShardOrder, ShardSpec,
+    ClusterTime, ContenderSpec, DataId, DataPosition, FeatureLevel, FencingToken, GroupName,
+    NodeName, OperationNumber, OperationOrder, PollAnswer, ReplicaReport, RequestId, Revision,
+    SessionId, SessionKey, ShardId, ShardKey, ShardOrder, ShardSpec, TenureId, TenureNumber,
 };
 
 use crate::commands::envelope;
@@ -43,6 +45,25 @@ pub(crate) fn commands() -> Vec<Command> {
             step,
         })
     };
+    let set_step = |step| {
+        shard_action(ShardAction::Set {
+            shard: group(),
+            step,
+        })
+    };
+    let session = SessionKey {
+        id: SessionId(3),
+        created: Revision(4),
+    };
+    let key = ShardKey {
+        name: group(),
+        id: ShardId(0x5a4d),
+    };
+    let tenure = TenureId {
+        group: group(),
+        incarnation: Revision(2),
+        number: TenureNumber(5),
+    };
     vec![
         RAISE,
         shard_action(ShardAction::Assign {
@@ -68,7 +89,105 @@ pub(crate) fn commands() -> Vec<Command> {
         operation_action(OperationActionKind::Finish(5)),
         operation_action(OperationActionKind::Pause),
         operation_action(OperationActionKind::End),
+        set_step(SetStep::Add(node().name)),
+        set_step(SetStep::Remove(node().name)),
+        set_step(SetStep::Acks),
+        set_step(SetStep::HandOver(node().name)),
+        set_step(SetStep::Give(set())),
+        set_step(SetStep::Cancel),
+        set_step(SetStep::CancelSplit),
+        Command::Shards(ShardCommand::HostReplicas {
+            session,
+            set: set(),
+            stored: vec![key.clone()],
+        }),
+        Command::Shards(ShardCommand::Report {
+            session,
+            reports: reports(key, tenure),
+        }),
+        Command::Shards(ShardCommand::AcceptLoss {
+            name: set(),
+            seen: Revision(9),
+        }),
+        Command::Names(NameCommand::Release { node: node().name }),
     ]
+}
+
+fn reports(shard: ShardKey, tenure: TenureId) -> Vec<ReplicaReport> {
+    let (data, token) = (DataId(0xd47a), FencingToken(8));
+    vec![
+        ReplicaReport::Stand {
+            shard: shard.clone(),
+            data,
+            spec: ContenderSpec::default(),
+        },
+        ReplicaReport::Progress {
+            shard: shard.clone(),
+            data,
+            is_loaded: true,
+        },
+        ReplicaReport::Answer {
+            tenure,
+            answer: PollAnswer::of_copy(data, DataPosition { token, offset: 300 }, Revision(6)),
+        },
+        ReplicaReport::Confirm {
+            shard: shard.clone(),
+            version: Revision(7),
+        },
+        ReplicaReport::Deleted { shard },
+    ]
+}
+
+/// Adds a set with replica sets, whose shard has elected a leader.
+fn add_replica_set(state: &mut State, session: SessionKey) {
+    let [set, name] = ["logs", "logs/0000"].map(|it| GroupName::new(it).unwrap());
+    let commands = [
+        Command::CreateShards {
+            set: set.clone(),
+            count: 1,
+            spec: ShardSpec::default(),
+        },
+        Command::Shards(ShardCommand::HostReplicas {
+            session,
+            set,
+            stored: Vec::new(),
+        }),
+        shard_action(ShardAction::Assign {
+            shard: name.clone(),
+            from: Vec::new(),
+            to: vec![node().name],
+        }),
+    ];
+    commands
+        .into_iter()
+        .for_each(|it| drop(apply(state, it).unwrap()));
+    let id = state.membership(&name).unwrap().id;
+    // The first round stands, the second answers the poll.
+    for _ in 0..2 {
+        let group = state.group(&name).unwrap();
+        let tenure = group
+            .tenure_key()
+            .unwrap_or(group.key.tenure(TenureNumber(0)));
+        let reports = reports(
+            ShardKey {
+                name: name.clone(),
+                id,
+            },
+            tenure,
+        );
+        let reply = apply(
+            state,
+            Command::Shards(ShardCommand::Report { session, reports }),
+        );
+        assert!(matches!(reply, Ok(Reply::Done { .. })), "{reply:?}");
+    }
+    let members = &state.membership(&name).unwrap().set.members;
+    assert_eq!(
+        members.len(),
+        1,
+        "{:?}",
+        (state.shard(&name), state.group(&name))
+    );
 }
 
 fn apply(state: &mut State, command: Command) -> Outcome {
@@ -89,12 +208,13 @@ fn apply(state: &mut State, command: Command) -> Outcome {
 }
 
 /// A state with a loading replica, requests for placement, a paused operation with a step under
-/// way, audit items and a remembered refusal.
+/// way, audit items, a replica set and a remembered refusal.
 fn state() -> State {
     let mut state = states::state();
     let session = state.sessions().next().unwrap().key;
+    apply(&mut state, RAISE).unwrap();
+    add_replica_set(&mut state, session);
     let commands = [
-        RAISE,
         Command::Access {
             change: AccessChange::Record { is_on: true },
         },

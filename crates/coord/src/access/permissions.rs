@@ -27,6 +27,7 @@ impl Command {
         match self {
             Self::Shards(command) => command.needs(),
             Self::Operations(command) => command.needs(),
+            Self::Names(command) => command.needs(),
             Self::OpenSession { .. } => Needs::Contend,
             Self::CloseSession { session }
             | Self::Contend { session, .. }

@@ -72,6 +72,7 @@ impl State {
                 .map_or(1, |command| self.command_effort(command, enough)),
             Command::Shards(command) => command.effort(self),
             Command::Operations(command) => command.effort(self),
+            Command::Names(command) => command.effort(self),
             Command::OpenSession { .. }
             | Command::UpdateGroup { .. }
             | Command::DeleteGroup { .. }

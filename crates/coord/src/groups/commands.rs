@@ -52,7 +52,7 @@ impl State {
         }
     }
 
-    pub(super) fn batch_outcome(refused: Vec<(u32, Rejection)>) -> Outcome {
+    pub(crate) fn batch_outcome(refused: Vec<(u32, Rejection)>) -> Outcome {
         if refused.is_empty() {
             Self::done()
         } else {
@@ -338,7 +338,9 @@ impl State {
             return;
         }
         cx.changed = true;
-        if is_holder && group.phase != Phase::Preparing {
+        let phase = group.phase;
+        self.note_voters(id);
+        if is_holder && phase != Phase::Preparing {
             self.edit(id, |group| {
                 let from = group.tenure.as_ref().and_then(|t| t.node.clone());
                 group

@@ -62,6 +62,8 @@ pub enum Exclusion {
         /// The criterion by which it would win.
         by: Criterion,
     },
+    /// Its copy is not in the shard's replica set.
+    NotAMember,
 }
 
 /// An eligible contender, with what the election compares.
@@ -165,6 +167,10 @@ impl State {
                 value: value.clone(),
             });
         }
+        // Without a holder, the poll decides whose copy counts.
+        if group.holder().is_some() && self.is_outsider(group.id, name) {
+            return Err(Exclusion::NotAMember);
+        }
         Ok(node)
     }
 
@@ -229,6 +235,17 @@ impl State {
             return None;
         }
         Some(self.bid_of(group, session, contender, node, false, false))
+    }
+
+    /// The bid of a polled contender that must lead because no other has its data, even if it is
+    /// cordoned or draining.
+    pub(super) fn bid_for_its_data(&self, group: &Group, session: SessionId) -> Option<Bid> {
+        let node = self.node(self.session(session)?.node.as_ref()?)?;
+        let cooldown = group.cooldown(&node.spec.name);
+        let is_failing = cooldown.is_some_and(|it| it.strict && it.until > self.cluster_time);
+        let contender = group.contenders.get(&session)?;
+        (!is_failing && missing_label(group, node).is_none())
+            .then(|| self.bid_of(group, session, contender, node, false, false))
     }
 
     fn bid_of(

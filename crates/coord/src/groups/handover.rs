@@ -1,6 +1,6 @@
 //! Handovers: choosing the successor, draining, calling off, and electing it on the release.
 
-use quorate_types::{Cause, DirectiveKind, Phase, SessionId};
+use quorate_types::{Cause, DirectiveKind, NodeName, Phase, SessionId};
 
 use crate::context::Context;
 use crate::groups::GroupId;
@@ -229,6 +229,36 @@ impl State {
         cx.dirty.insert(id);
     }
 
+    /// Lets a poll's winner lead for a while before it is asked to hand over again. The others lack
+    /// its data, and can only catch up meanwhile.
+    pub(super) fn pause_handover_from(&mut self, id: GroupId, winner: &NodeName) {
+        let group = self.by_id(id);
+        let pause = group.spec.handover_deadline_ms.max(RETRY_MS_MIN);
+        let until = self.cluster_time.plus_ms(pause);
+        let from = group.pending.as_ref().and_then(|it| it.from.as_ref());
+        if self.has_planners() && from == Some(winner) {
+            self.edit(id, |group| {
+                group
+                    .pending
+                    .as_mut()
+                    .expect("it names the winner")
+                    .not_before = until;
+            });
+        }
+    }
+
+    /// Whether only a poll can tell that the successor lacks nothing. Its `Ready` may be older than
+    /// the last writes of a holder that named no position.
+    fn needs_poll_after_release(&self, group: &Group) -> bool {
+        let last = group.holder_last.as_ref();
+        let can_tell = last.is_some_and(|it| self.standing_for(group.id, it).is_some());
+        self.has_replica_set(group.id)
+            || self.has_planners()
+                && self.is_polled(group)
+                && !group.has_complete_release()
+                && can_tell
+    }
+
     /// Elects the successor after the release. False if it cannot lead, or must be polled.
     pub(super) fn grant_heir(
         &mut self,
@@ -240,13 +270,19 @@ impl State {
         let Some(contender) = group.contenders.get(&heir.session) else {
             return false;
         };
+        if self.needs_poll_after_release(group) {
+            self.poll_memory_mut(id).heir = Some(heir.node.clone());
+            return false;
+        }
         let is_ready = heir
             .ready
             .is_some_and(|at| group.required.is_none_or(|required| at >= required));
         if group.is_freshest() && group.required.is_none() && !is_ready {
             return false; // The position that it must reach is unknown: poll.
         }
-        let prepares = !is_ready && group.is_prepared_for();
+        // A shard's successor that has named a position must reach the released one, whatever the policy.
+        let has_position = self.has_planners() && self.is_shard(id) && heir.ready.is_some();
+        let prepares = !is_ready && (group.is_prepared_for() || has_position);
         let Ok(bid) = self.bid(group, heir.session, contender, prepares) else {
             return false;
         };

@@ -26,6 +26,9 @@ use crate::groups::group::{
 use crate::groups::rare::RareMap;
 use crate::state::State;
 
+/// How often the new half of a split checks whether it may elect a leader.
+const SPLIT_CHECK_MS: u64 = 500;
+
 impl State {
     /// Changes a group's phase. `change` updates the fields that depend on it.
     ///
@@ -66,6 +69,9 @@ impl State {
             cause,
             tenure: tenure.expect("a transition is about a tenure"),
         });
+        if old.phase.is_believed() != to.is_believed() {
+            self.on_leader_changed(cx, id);
+        }
         changed
     }
 
@@ -163,6 +169,7 @@ impl State {
             cx.dirty.insert(id);
         }
         self.direct(cx, holder, &key, kind);
+        self.hand_back(cx, id);
     }
 
     pub(super) fn direct_prepare(&mut self, cx: &mut Context<'_>, id: GroupId) {
@@ -204,6 +211,7 @@ impl State {
         change: impl FnOnce(&mut GroupBody),
     ) {
         let now = self.cluster_time;
+        self.note_voters(id);
         let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);
@@ -350,6 +358,12 @@ impl State {
             self.set_wake(id, Some(now));
             return;
         }
+        if self.awaits_split(group) {
+            // Nothing else would look again when a node of the other half ends.
+            let again = self.cluster_time.plus_ms(SPLIT_CHECK_MS);
+            let wake = (!self.has_replica_set(id)).then_some(again);
+            return self.set_wake(id, wake);
+        }
         if let Some(heir) = heir {
             if self.grant_heir(cx, id, &heir) {
                 return;
@@ -362,7 +376,7 @@ impl State {
                 let wake = self.cooldown_end(group);
                 self.set_wake(id, wake);
             }
-            Some(_) if group.is_freshest() => self.start_poll(cx, id),
+            Some(_) if self.is_polled(group) => self.start_poll(cx, id),
             Some((bid, criterion)) => {
                 let to = if group.spec.readiness {
                     Phase::Preparing
@@ -416,6 +430,7 @@ impl State {
             self.drop_contender(id, session);
         }
         self.unfile_group(id);
+        self.forget_polls(id);
         cx.dirty.remove(id);
         cx.gone.push(key.name.clone());
         cx.emit(Event::GroupDeleted { group: key });

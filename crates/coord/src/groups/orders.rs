@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::event::Event;
 use crate::groups::GroupId;
 use crate::groups::elect::Exclusion;
-use crate::groups::group::{Group, Pending, PendingKind};
+use crate::groups::group::{Criterion, Group, Pending, PendingKind};
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 
@@ -40,6 +40,7 @@ impl State {
             Err(Exclusion::Label { key, value }) => {
                 return Err(refuse(Message::LacksLabel { key, value }));
             }
+            Err(Exclusion::NotAMember) => return Err(refuse(Message::NotAMember)),
             // `admit` has no other reason.
             Err(_) => return Err(refuse(Message::NotContending)),
         }
@@ -251,6 +252,26 @@ impl State {
         let session = draining.and_then(|it| it.session);
         if session.is_some() && session == self.by_id(id).holder() {
             self.drain_one(cx, id, name);
+        }
+    }
+
+    /// Moves a group on from a cordoned or draining node that was elected only for its data.
+    pub(super) fn hand_back(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let tenure = self.by_id(id).tenure.as_ref();
+        let tenure = tenure.filter(|it| it.won_by == Some(Criterion::Position));
+        let Some(node) = tenure.and_then(|it| self.node(it.node.as_ref()?)) else {
+            return;
+        };
+        let (name, admission) = (node.spec.name.clone(), node.admission);
+        if self.has_planners()
+            && admission != NodeAdmission::Open
+            && self.drain_one(cx, id, &name)
+            && admission == NodeAdmission::Cordoned
+        {
+            self.edit(id, |group| {
+                let pending = group.pending.as_mut().expect("it was requested just above");
+                pending.kind = PendingKind::Transfer;
+            });
         }
     }
 

@@ -1,7 +1,9 @@
 //! The freshest policy's poll: contenders fence out the old token, then report their positions
 //! under the new tenure number (protocol, section 4).
 
-use quorate_types::{Cause, DirectiveKind, ElectionPolicy, Phase, Position, SessionId};
+use quorate_types::{
+    Cause, DataPosition, DirectiveKind, ElectionPolicy, FencingToken, Phase, Position, SessionId,
+};
 
 use crate::context::Context;
 use crate::groups::GroupId;
@@ -27,6 +29,9 @@ impl State {
             "{:?} is polled without contenders",
             group.key
         );
+        if self.poll_memory(id).is_some() {
+            self.poll_memory_mut(id).answers.clear();
+        }
         self.grant(cx, id, Phase::Polling, None, asked.clone());
         for session in asked.keys() {
             self.direct_poll(cx, id, *session);
@@ -74,7 +79,11 @@ impl State {
         if !tenure.asked.contains_key(&session) {
             return;
         }
-        if tenure.asked.len() == 1 {
+        let is_last = tenure.asked.len() == 1;
+        if self.has_planners() {
+            self.poll_memory_mut(id).changed = self.revision_next();
+        }
+        if is_last {
             return self.end_tenure(cx, id, Cause::Failed, None);
         }
         self.edit(id, |group| {
@@ -91,7 +100,20 @@ impl State {
     /// Elects if enough contenders have answered. If not, starts another round at the deadline.
     pub(super) fn settle_poll(&mut self, cx: &mut Context<'_>, id: GroupId, at_deadline: bool) {
         let group = self.by_id(id);
-        let (tenure, key) = self.tenure_of(id);
+        let elected = match self.has_planners() {
+            true => self.decide_poll(group, at_deadline).ok(),
+            false => self.decide_poll_at_level2(group, at_deadline),
+        };
+        match elected {
+            Some((bid, criterion)) => self.elect_polled(cx, id, &bid, criterion, false),
+            None if at_deadline => self.end_tenure(cx, id, Cause::Overdue, None),
+            None => {}
+        }
+    }
+
+    /// Frozen: any contender's answer counts.
+    fn decide_poll_at_level2(&self, group: &Group, at_deadline: bool) -> Option<(Bid, Criterion)> {
+        let tenure = group.tenure.as_ref()?;
         let answers = tenure.asked.values().flatten().count();
         let enough = match group.spec.policy {
             ElectionPolicy::Freshest {
@@ -103,7 +125,7 @@ impl State {
             }
         };
         // After a release at a known position a silent contender holds no acknowledged data beyond
-        // it, so it is not waited for beyond the deadline (docs/groups.md#silent-contenders). The
+        // it, so it is not waited for beyond the deadline (docs/groups.md#who-must-answer-a-poll). The
         // number of answers that a policy names is always required.
         let is_skipping = at_deadline
             && group.has_complete_release()
@@ -111,17 +133,49 @@ impl State {
                 group.spec.policy,
                 ElectionPolicy::Freshest { answers_min: None } | ElectionPolicy::Priority
             );
-        let elected = if enough || is_skipping {
-            self.freshest(group)
-        } else {
-            None
+        let reached = |session| {
+            let answer = tenure.asked.get(&session).copied().flatten();
+            let offset = answer.filter(|at| Some(*at) >= group.required)?.0;
+            let token = FencingToken::ZERO;
+            Some(DataPosition { token, offset })
         };
-        let Some((bid, criterion)) = elected else {
-            if at_deadline {
-                self.end_tenure(cx, id, Cause::Overdue, None);
+        (enough || is_skipping)
+            .then(|| self.freshest(group, group.has_complete_release(), reached))?
+    }
+
+    /// Ends a poll with its winner. `is_loss`: an operator accepted that it may lack writes.
+    pub(super) fn elect_polled(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        bid: &Bid,
+        criterion: Criterion,
+        is_loss: bool,
+    ) {
+        let has_data = self
+            .tenure_of(id)
+            .0
+            .asked
+            .values()
+            .flatten()
+            .any(|at| at.0 > 0);
+        if self.has_planners() && has_data {
+            self.poll_memory_mut(id).has_seen_data = true;
+        }
+        if self.poll_memory(id).is_some() {
+            let memory = self.poll_memory_mut(id);
+            memory.heir = None;
+            let mut answers = std::mem::take(&mut memory.answers).into_iter();
+            if let Some((_, answer)) = answers.find(|(by, _)| *by == bid.session) {
+                self.on_poll_won(cx, id, &bid.node, answer, is_loss);
             }
-            return;
-        };
+        }
+        if self.has_replica_set(id) && self.by_id(id).required.is_some() {
+            self.edit(id, |group| group.required = None);
+        }
+        self.pause_handover_from(id, &bid.node);
+        let group = self.by_id(id);
+        let (tenure, key) = self.tenure_of(id);
         let others: Vec<_> = tenure
             .asked
             .keys()
@@ -171,19 +225,22 @@ impl State {
         }
     }
 
-    /// The freshest contender that is not behind the released position.
-    fn freshest(&self, group: &Group) -> Option<(Bid, Criterion)> {
+    /// The freshest open contender. `reached` gives the positions of those that may win.
+    /// `is_complete`: the last tenure was released at a position that they all have reached.
+    pub(super) fn freshest(
+        &self,
+        group: &Group,
+        is_complete: bool,
+        reached: impl Fn(SessionId) -> Option<DataPosition>,
+    ) -> Option<(Bid, Criterion)> {
         let asked = &group.tenure.as_ref()?.asked;
-        let position = |bid: &Bid| asked.get(&bid.session).copied().flatten();
-        let reaches = |bid: &Bid| {
-            position(bid).is_some_and(|at| group.required.is_none_or(|required| at >= required))
-        };
+        let position = |bid: &Bid| reached(bid.session);
+        let reaches = |bid: &Bid| position(bid).is_some();
         let mut bids = self.bids(group, group.spec.readiness, None);
         bids.retain(reaches);
         // The old holder is a last resort only after a release at a known position: a contender
         // that has reached it lacks nothing. After any other end the old holder may have
         // acknowledged data that nobody else has.
-        let is_complete = group.has_complete_release();
         let pool: Vec<_> = if is_complete && bids.iter().any(|bid| !bid.last) {
             bids.into_iter().filter(|bid| !bid.last).collect()
         } else {

@@ -9,7 +9,7 @@ use crate::groups::lifecycle::strike;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 use quorate_text::{Message, Quantity};
-use quorate_types::{Cause, Phase, Position, Report, SessionKey, TenureId};
+use quorate_types::{Cause, Phase, PollAnswer, Position, Report, SessionKey, TenureId};
 
 fn wrong_phase(group: &Group, needed: Message) -> Rejection {
     Rejection::WrongPhase {
@@ -63,6 +63,9 @@ impl State {
         let is_holder = group.holder() == Some(key.id);
         let is_successor = group.successor().is_some_and(|s| s.session == key.id);
         match report {
+            Report::Polled { .. } if self.has_replica_set(id) => {
+                Err(wrong_phase(group, Message::HostedWithSets))
+            }
             Report::Polled { position } => self.report_polled(cx, id, key, position),
             Report::Ready { position } if is_holder => self.report_ready(cx, id, position),
             Report::Ready { position } if is_successor => {
@@ -114,8 +117,31 @@ impl State {
             let tenure = group.tenure_mut().expect("a polled group has a tenure");
             tenure.asked.insert(key.id, Some(position));
         });
+        if self.poll_memory(id).is_some() {
+            self.poll_memory_mut(id)
+                .answers
+                .retain(|(by, _)| *by != key.id);
+        }
         cx.dirty.insert(id);
         Ok(())
+    }
+
+    /// Takes an answer with a token, or with the id of a copy. A stale one does nothing.
+    pub(crate) fn answer_poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        key: SessionKey,
+        tenure: &TenureId,
+        answer: PollAnswer,
+    ) {
+        let group = self.group(&tenure.group);
+        let group = group.filter(|it| it.tenure_key().as_ref() == Some(tenure));
+        if let Some(id) = group.map(|it| it.id)
+            && self.may_answer_for(id, key, answer.data)
+            && (self.report_polled(cx, id, key, Position(answer.position.offset))).is_ok()
+        {
+            self.poll_memory_mut(id).answers.push((key.id, answer));
+        }
     }
 
     fn report_ready(

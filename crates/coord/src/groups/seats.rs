@@ -89,7 +89,7 @@ impl State {
     }
 
     /// Ends a tenure: by revocation if it is believed, otherwise at once.
-    pub(super) fn stop_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
+    pub(crate) fn stop_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
         match self.by_id(id).phase {
             Phase::Vacant | Phase::Revoking => {}
             Phase::Polling | Phase::Preparing => self.end_tenure(cx, id, cause, None),

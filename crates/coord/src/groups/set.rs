@@ -91,7 +91,7 @@ impl GroupSet {
     }
 
     /// Removes and returns the oldest group.
-    pub(super) fn pop_first(&mut self) -> Option<GroupId> {
+    pub(crate) fn pop_first(&mut self) -> Option<GroupId> {
         if let Some(&(number, _)) = self.closed.get_min()
             && (number < self.open.number || self.open.bits == 0)
         {

@@ -207,6 +207,11 @@ impl State {
         self.groups.balance.finish(self.cluster_time, is_moving);
     }
 
+    /// Looks for groups to move, because a node can lead more of them.
+    pub(crate) fn rebalance_leaders(&mut self) {
+        self.groups.balance.trigger();
+    }
+
     /// The number of voluntary handovers under way.
     #[must_use]
     pub fn spreading(&self) -> usize {

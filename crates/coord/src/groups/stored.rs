@@ -255,6 +255,7 @@ impl State {
                 let change = (group.key.name.clone(), None);
                 self.kv.write_own(GROUP_KEYS_PREFIX, vec![change]);
                 self.groups.by_id.remove(id);
+                self.forget_polls(id);
             } else {
                 let mut body = GroupBody::clone(&group.body);
                 void(&mut body, created);

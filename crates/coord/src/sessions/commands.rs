@@ -6,6 +6,7 @@ use quorate_types::{
     Cause, DirectiveSeq, NodeAdmission, NodeName, Principal, SessionId, SessionKey, Term,
 };
 
+use crate::access::owners::Name;
 use crate::command::validate;
 use crate::context::Context;
 use crate::event::Event;
@@ -38,6 +39,7 @@ impl State {
         validate::ttl(ttl_ms)?;
         if let Some(spec) = node {
             validate::node(spec)?;
+            self.check_owner(&Name::Node(spec.name.clone()), principal)?;
             if let Some(session) = self.node(&spec.name).and_then(|n| n.session) {
                 return Err(Rejection::NodeLive {
                     node: spec.name.clone(),
@@ -74,6 +76,7 @@ impl State {
             cx.emit(Event::NodeChanged {
                 node: spec.name.clone(),
             });
+            self.claim_name(Name::Node(spec.name.clone()), principal);
         }
         Ok(Reply::SessionOpened {
             session: key,
@@ -154,6 +157,7 @@ impl State {
             if self.live(*key).is_none() {
                 continue;
             }
+            self.note_voters_of(key.id);
             let session = self
                 .sessions
                 .by_id
@@ -180,6 +184,7 @@ impl State {
             if let Some(name) = &session.node {
                 cx.notes.ended.push((name.clone(), cause));
                 self.miss_host(name);
+                self.renew_name(Name::Node(name.clone()));
                 let node = self
                     .sessions
                     .nodes

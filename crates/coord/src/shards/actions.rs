@@ -7,10 +7,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_types::{
-    ClusterTime, ElectionPolicy, GroupName, NodeAdmission, NodeName, Phase, Revision, TransferMode,
+    ClusterTime, ElectionPolicy, GroupName, NAME_BYTES_MAX, NodeAdmission, NodeName, Phase,
+    Revision, SetChange, TransferMode,
 };
 use serde::{Deserialize, Serialize};
 
+use super::changes::SetStep;
 use super::requests::Trigger;
 use super::{REPLICAS_MAX, Replica, ReplicaPhase, Shard};
 use crate::context::Context;
@@ -62,6 +64,13 @@ pub enum ShardAction {
         /// That state's time.
         at: ClusterTime,
     },
+    /// Changes a shard's replica set, or its slots.
+    Set {
+        /// The shard.
+        shard: GroupName,
+        /// The change.
+        step: SetStep,
+    },
 }
 
 /// A change of a replica's [phase](ReplicaPhase).
@@ -88,6 +97,7 @@ impl ShardAction {
             Self::Unite { shard: name }
             | Self::CancelMerge { shard: name }
             | Self::Placed { set: name, .. } => name.as_str().len(),
+            Self::Set { shard, .. } => shard.as_str().len() + NAME_BYTES_MAX,
             Self::ForgetHost { node } => bytes(node),
         }
     }
@@ -114,9 +124,15 @@ impl State {
                     .hosts
                     .get(node)
                     .is_some_and(|it| it.away_since.is_some());
-                is_away
-                    && !self.shards.index.has_replicas(node)
-                    && Arc::make_mut(&mut self.shards).hosts.remove(node).is_some()
+                let is_idle = is_away && !self.shards.index.has_replicas(node);
+                if is_idle {
+                    Arc::make_mut(&mut self.shards).forget_host(node);
+                }
+                is_idle
+            }
+            ShardAction::Set { shard, step } => {
+                let id = self.find_shard(shard).map(|(id, _)| id);
+                id.is_ok_and(|id| self.step_set(cx, id, step))
             }
             ShardAction::Placed { set, seen, at } => {
                 let fits = self.shards.sets.contains_key(set)
@@ -148,9 +164,33 @@ impl State {
             return false;
         }
         let now = self.cluster_time;
-        self.edit_shard(cx, id, |shard| reassign(shard, to, now));
+        let needed = self.needed_copies(id, shard);
+        self.edit_shard(cx, id, |shard| reassign(shard, to, &needed, now));
+        if self.has_replica_set(id) {
+            self.align_phases(cx, id);
+        }
         self.finish_split(cx, id);
         true
+    }
+
+    /// The nodes whose copies must not simply be dropped, however incomplete: members, those about to
+    /// become one, and all while the shard has no leader that is known to have its data.
+    fn needed_copies(&self, id: GroupId, shard: &Shard) -> Vec<NodeName> {
+        let Some(membership) = self.membership_of(id) else {
+            return Vec::new();
+        };
+        let is_unsure = self.leader_of(id).is_none() && self.by_id(id).was_led()
+            || self.shards.sets[&shard.set].is_restored;
+        let is_named = |node: &NodeName| {
+            membership.set.member_on(node).is_some()
+                || matches!(&membership.change, Some((SetChange::Members(next), _))
+                    if next.member_on(node).is_some())
+        };
+        let nodes = shard.replicas.iter().map(|it| &it.node);
+        nodes
+            .filter(|it| is_unsure || is_named(it))
+            .cloned()
+            .collect()
     }
 
     fn may_assign(&self, id: GroupId, shard: &Shard, to: &[NodeName]) -> bool {
@@ -181,7 +221,7 @@ impl State {
                 || host(node).is_none_or(|it| it.is_gone(spec, self.cluster_time))
         };
         is_enough
-            && !self.is_merging(id, shard)
+            && !self.is_pinned(id, shard)
             && to
                 .iter()
                 .all(|node| shard.wanted().any(|it| it == node) || may_get(node))
@@ -190,10 +230,13 @@ impl State {
                 .all(|node| to.contains(node) || may_lose(node))
     }
 
-    /// Whether a shard is either side of a merge.
-    pub(super) fn is_merging(&self, id: GroupId, shard: &Shard) -> bool {
+    /// Whether a shard must stay on its nodes: it is either side of a merge, or of a split that waits
+    /// for its leader.
+    pub(super) fn is_pinned(&self, id: GroupId, shard: &Shard) -> bool {
         let mut linked = self.shards.index.linked_to(&self.by_id(id).key.name);
-        shard.merges_into.is_some() || linked.any(|other| self.merges(other))
+        shard.merges_into.is_some()
+            || self.is_forming(id)
+            || linked.any(|other| self.merges(other) || self.is_forming(other))
     }
 
     /// The one step that is safe for a replica, if any.
@@ -206,8 +249,11 @@ impl State {
         let session = || self.node(&replica.node)?.session;
         let leads = || session().is_some_and(|it| self.by_id(id).holder() == Some(it));
         let withdraws = || matches!(self.standing_for(id, &replica.node), Some((_, true)));
-        let may_go =
-            || self.has_enough_replicas(id, shard) && !self.is_splitting_on(id, &replica.node);
+        let may_go = || {
+            self.has_enough_without(id, shard, &replica.node)
+                && !self.is_splitting_on(id, &replica.node)
+                && !self.needed_copies(id, shard).contains(&replica.node)
+        };
         match replica.phase {
             ReplicaPhase::Planned => session().map(|_| ReplicaStep::Load),
             // `Keep` undoes a withdrawal, so one of the node's own has to finish first.
@@ -218,25 +264,28 @@ impl State {
         }
     }
 
-    /// Whether the replicas that are to stay have caught up and can lead.
-    fn has_enough_replicas(&self, id: GroupId, shard: &Shard) -> bool {
+    /// Whether enough other replicas have caught up and can lead, so that a node may give up its own.
+    /// A restored set gives up none: what it lists may be out of date.
+    pub(super) fn has_enough_without(&self, id: GroupId, shard: &Shard, node: &NodeName) -> bool {
         let can_lead = |replica: &&Replica| {
             let is_open = self
                 .node(&replica.node)
                 .is_some_and(|it| it.admission == NodeAdmission::Open);
             let standing = self.standing_for(id, &replica.node);
             is_open
+                && !self.is_outsider(id, &replica.node)
                 && standing.is_some_and(|(session, withdraws)| {
                     !withdraws && self.unrevoked(session).is_ok()
                 })
         };
-        let hosted = shard
-            .replicas
-            .iter()
-            .filter(|it| it.phase == ReplicaPhase::Hosted);
+        let others = shard.replicas.iter().filter(|it| {
+            matches!(it.phase, ReplicaPhase::Hosted | ReplicaPhase::Surplus) && it.node != *node
+        });
         let needed = self.replicas_needed(shard);
         // The first count spares most moving shards the look-ups of the second.
-        hosted.clone().count() >= needed && hosted.filter(can_lead).count() >= needed
+        others.clone().count() >= needed
+            && others.filter(can_lead).count() >= needed
+            && !self.shards.sets[&shard.set].is_restored
     }
 
     /// Whether a node still needs its copy of a shard to split the upper half off.
@@ -298,11 +347,16 @@ impl State {
     /// replica that counts as loading may be dropped.
     pub(crate) fn on_contending(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
         self.stop_leaving(cx, id, node);
-        if let Some((at, ReplicaPhase::Loading { .. })) = self.planned_replica(id, node) {
-            self.edit_shard(cx, id, |shard| {
-                shard.replicas[at].phase = ReplicaPhase::Hosted;
-            });
-            self.finish_split(cx, id);
+        match self.planned_replica(id, node) {
+            Some((at, ReplicaPhase::Loading { .. })) if !self.has_replica_set(id) => {
+                self.edit_shard(cx, id, |shard| {
+                    shard.replicas[at].phase = ReplicaPhase::Hosted;
+                });
+                self.finish_split(cx, id);
+            }
+            // Routes list its addresses.
+            Some(_) => self.edit_shard(cx, id, |_| ()),
+            None => {}
         }
     }
 
@@ -338,7 +392,7 @@ impl State {
 
     fn finish_split(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let shard = &self.shards.shards[&id];
-        if shard.split_from.is_some() && !shard.is_moving() {
+        if shard.split_from.is_some() && !shard.is_moving() && !self.has_replica_set(id) {
             self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);
             self.edit_shard(cx, id, |shard| shard.split_from = None);
         }
@@ -352,11 +406,8 @@ impl State {
         };
         let shard = self.shard(name)?;
         let to = leader(shard.merges_into.as_ref()?)?;
-        let is_hosted = shard
-            .replicas
-            .iter()
-            .all(|it| it.phase == ReplicaPhase::Hosted);
-        (is_hosted && self.group(name)?.pending.is_none() && leader(name)? != to).then_some(to)
+        (shard.is_hosted() && self.group(name)?.pending.is_none() && leader(name)? != to)
+            .then_some(to)
     }
 
     fn cancel_merge(&mut self, cx: &mut Context<'_>, name: &GroupName) -> bool {
@@ -375,10 +426,13 @@ impl State {
             ElectionPolicy::Freshest { answers_min } => answers_min.unwrap_or(1),
             ElectionPolicy::Priority => 1,
         };
-        let is_stuck = shard.wanted().count() < needed as usize || shard.wanted().any(is_lost);
+        let is_stuck = shard.wanted().count() < needed as usize
+            || shard.wanted().any(is_lost)
+            || self.is_giving_over(id);
         let is_due = shard.merges_into.is_some() && is_stuck;
         if is_due {
             self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);
+            self.drop_change(cx, id);
             self.edit_shard(cx, id, |shard| shard.merges_into = None);
         }
         is_due
@@ -386,21 +440,20 @@ impl State {
 }
 
 /// Gives a shard's replicas the phases that lead to `wanted`.
-fn reassign(shard: &mut Shard, wanted: &[NodeName], now: ClusterTime) {
-    use ReplicaPhase::{Hosted, Leaving, Loading, Planned, Surplus};
-    let has_data = |replica: &Replica| matches!(replica.phase, Hosted | Surplus | Leaving);
+fn reassign(shard: &mut Shard, wanted: &[NodeName], needed: &[NodeName], now: ClusterTime) {
+    use ReplicaPhase::{Hosted, Loading, Planned, Surplus};
     // An empty shard has nothing to copy, so its replicas need not queue.
-    let phase = if shard.replicas.iter().any(has_data) {
+    let phase = if shard.replicas.iter().any(Replica::has_data) {
         Planned
     } else {
         Loading { since: now }
     };
     shard
         .replicas
-        .retain(|it| has_data(it) || wanted.contains(&it.node));
+        .retain(|it| it.has_data() || wanted.contains(&it.node) || needed.contains(&it.node));
     for replica in &mut shard.replicas {
         replica.phase = match (replica.phase, wanted.contains(&replica.node)) {
-            (Hosted, false) => Surplus,
+            (Hosted | Loading { .. } | Planned, false) => Surplus,
             (Surplus, true) => Hosted,
             (phase, _) => phase,
         };

@@ -2,7 +2,9 @@
 
 use quorate_record::Subject;
 use quorate_text::Message;
-use quorate_types::FeatureLevel;
+use quorate_types::{
+    Action, FeatureLevel, GroupName, ReplicaReport, Revision, SessionKey, ShardKey,
+};
 use serde::{Deserialize, Serialize};
 
 use super::actions::ShardAction;
@@ -19,45 +21,110 @@ use crate::state::State;
 pub enum ShardCommand {
     /// Actions of the leader's planner. Those that no longer fit are skipped.
     Planned(Vec<ShardAction>),
+    /// Offers a session's node as a host that keeps the rules of replica sets.
+    HostReplicas {
+        /// The session.
+        session: SessionKey,
+        /// The set.
+        set: GroupName,
+        /// The copies on its disk.
+        stored: Vec<ShardKey>,
+    },
+    /// A node's reports about its copies.
+    Report {
+        /// The session.
+        session: SessionKey,
+        /// The reports.
+        reports: Vec<ReplicaReport>,
+    },
+    /// Elects a leader in blocked groups, although it may lack acknowledged writes.
+    AcceptLoss {
+        /// A group, or a set of shards.
+        name: GroupName,
+        /// The revision at which the operator saw what may be lost.
+        seen: Revision,
+    },
 }
 
 impl Subcommand for ShardCommand {
     fn feature_level(&self) -> FeatureLevel {
         match self {
-            Self::Planned(_) => FEATURE_LEVEL_OF_PLANNERS,
+            Self::Planned(_)
+            | Self::HostReplicas { .. }
+            | Self::Report { .. }
+            | Self::AcceptLoss { .. } => FEATURE_LEVEL_OF_PLANNERS,
         }
     }
 
     fn needs(&self) -> Needs<'_> {
         match self {
             Self::Planned(_) => Needs::Nothing,
+            Self::HostReplicas { session, .. } | Self::Report { session, .. } => {
+                Needs::Session(*session)
+            }
+            Self::AcceptLoss { name, .. } => Needs::Right(Action::ForcedTransfer, name.as_str()),
         }
     }
 
     fn audit(&self) -> Option<(Message, Vec<Subject>)> {
         match self {
-            Self::Planned(_) => None,
+            Self::Planned(_) | Self::HostReplicas { .. } | Self::Report { .. } => None,
+            Self::AcceptLoss { name, .. } => {
+                let subjects = vec![Subject::Group(name.clone())];
+                Some((Message::AcceptLoss { name: name.clone() }, subjects))
+            }
         }
     }
 
     fn size_bytes(&self) -> usize {
         match self {
             Self::Planned(actions) => actions.iter().map(ShardAction::size_bytes).sum(),
+            Self::HostReplicas { set, stored, .. } => {
+                set.as_str().len() + stored.iter().map(key_bytes).sum::<usize>()
+            }
+            Self::Report { reports, .. } => reports.iter().map(report_bytes).sum(),
+            Self::AcceptLoss { name, .. } => name.as_str().len(),
         }
     }
 
-    fn effort(&self, _: &State) -> usize {
+    fn effort(&self, state: &State) -> usize {
         match self {
             Self::Planned(actions) => actions.len(),
+            Self::Report { reports, .. } => reports.len(),
+            Self::HostReplicas { .. } | Self::AcceptLoss { .. } => state.shards.shards.len(),
         }
     }
 
-    fn apply(&self, state: &mut State, cx: &mut Context<'_>, _: &Envelope) -> Outcome {
+    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
         match self {
             Self::Planned(actions) => {
                 let taken = actions.iter().filter(|it| state.apply_shard_action(cx, it));
                 actions_taken(taken.count())
             }
+            Self::HostReplicas {
+                session,
+                set,
+                stored,
+            } => state.host_replicas(cx, envelope, *session, set, stored),
+            Self::Report { session, reports } => {
+                state.report_replicas(cx, &envelope.principal, *session, reports)
+            }
+            Self::AcceptLoss { name, seen } => state.accept_loss(cx, name, *seen),
         }
+    }
+}
+
+fn key_bytes(key: &ShardKey) -> usize {
+    key.name.as_str().len() + 12
+}
+
+fn report_bytes(report: &ReplicaReport) -> usize {
+    64 + match report {
+        ReplicaReport::Stand { shard, spec, .. } => key_bytes(shard) + spec.size_bytes(),
+        ReplicaReport::Progress { shard, .. }
+        | ReplicaReport::Confirm { shard, .. }
+        | ReplicaReport::Deleted { shard } => key_bytes(shard),
+        ReplicaReport::Answer { tenure, .. } => tenure.group.as_str().len(),
+        _ => 0,
     }
 }

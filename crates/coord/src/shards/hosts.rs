@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use quorate_text::Quantity;
+use quorate_text::{Message, Quantity};
 use quorate_types::{ClusterTime, GroupName, NodeName, SessionKey, ShardSpec};
 
 use super::requests::Trigger;
-use super::{HOSTS_MAX, ShardHost};
+use super::{HOSTS_MAX, ShardHost, cannot};
 use crate::command::validate::within;
 use crate::context::Context;
 use crate::reply::{Outcome, Rejection};
@@ -39,13 +39,13 @@ impl ShardHost {
 }
 
 impl State {
-    pub(crate) fn host_shards(
+    /// Makes a session's node a host of a set.
+    pub(super) fn offer_host(
         &mut self,
         cx: &mut Context<'_>,
         key: SessionKey,
         set: &GroupName,
-        loads: &[(GroupName, u32)],
-    ) -> Outcome {
+    ) -> Result<(), Rejection> {
         let node = self.unrevoked(key)?.node.clone();
         let node = node.ok_or(Rejection::NotANode { session: key.id })?;
         if !self.shards.sets.contains_key(set) {
@@ -99,6 +99,23 @@ impl State {
             }
             cx.changed = true;
         }
+        Ok(())
+    }
+
+    pub(crate) fn host_shards(
+        &mut self,
+        cx: &mut Context<'_>,
+        key: SessionKey,
+        set: &GroupName,
+        loads: &[(GroupName, u32)],
+    ) -> Outcome {
+        let node = self.unrevoked(key)?.node.as_ref();
+        if self.shards.replica_sets.seeds.contains_key(set)
+            && !node.is_some_and(|node| self.gets_directives(node, set))
+        {
+            return Err(cannot(set, Message::HostedWithSets));
+        }
+        self.offer_host(cx, key, set)?;
         for (name, load) in loads {
             // It may have been merged or deleted meanwhile.
             let Ok((id, shard)) = self.find_shard(name) else {
@@ -123,6 +140,7 @@ impl State {
         }
         let (now, has_planners) = (self.cluster_time, self.has_planners());
         let store = Arc::make_mut(&mut self.shards);
+        store.replica_sets.hosting.remove(node);
         let host = store.hosts.get_mut(node).expect("it was found above");
         Arc::make_mut(host).away_since = Some(now);
         for name in &host.sets {

@@ -72,7 +72,9 @@ impl State {
                 changed: self.revision_next(),
             };
             let id = self.group_id(name);
-            self.file_shard(id.expect("its group was created just above"), shard);
+            let id = id.expect("its group was created just above");
+            self.file_shard(id, shard);
+            self.found_membership(cx, id);
         }
         Self::done()
     }
@@ -106,6 +108,11 @@ impl State {
                 let store = Arc::make_mut(&mut self.shards);
                 store.sets.remove(set);
                 store.requests.forget(set);
+                // A set that is created again has replica sets from the start, for the nodes that
+                // still host this one.
+                if !(store.replica_sets.hosting.values()).any(|sets| sets.contains(set)) {
+                    store.replica_sets.seeds.remove(set);
+                }
                 // Nodes that are here will host a new set of this name.
                 store.forget_hosts();
             }
@@ -114,13 +121,14 @@ impl State {
         Self::done()
     }
 
-    fn shards_of(&self, set: &GroupName) -> Vec<GroupId> {
+    pub(super) fn shards_of(&self, set: &GroupName) -> Vec<GroupId> {
         let shards = self.shards.shards.iter().filter(|(_, it)| it.set == *set);
         shards.map(|(id, _)| *id).collect()
     }
 
     /// Deletes a shard with its group.
-    fn end_shard(&mut self, cx: &mut Context<'_>, id: GroupId) {
+    pub(super) fn end_shard(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        self.order_all_deletions(cx, id);
         self.unfile_shard(id);
         let name = self.by_id(id).key.name.clone();
         let deleted = self.delete_group(cx, &name, None);
@@ -162,6 +170,12 @@ impl State {
         }
         let sets = &mut Arc::make_mut(&mut self.shards).sets;
         sets.get_mut(name).expect("it was found above").spec = spec.clone();
+        if self.shards.replica_sets.seeds.contains_key(name) {
+            for id in self.shards_of(name) {
+                // Notes whether its `acks` are out of date.
+                self.edit_membership(cx, id, |_| ());
+            }
+        }
         self.request_placement(cx, name, Trigger::Order);
         Ok(())
     }
@@ -172,6 +186,9 @@ impl State {
         // Placement leaves merging shards alone, so these would never get replicas.
         if self.has_planners() && shard.replicas.is_empty() {
             return Err(cannot(name, Message::ShardUnplaced));
+        }
+        if self.has_planners() && self.shards.sets[&shard.set].is_restored {
+            return Err(cannot(name, Message::SetRestored));
         }
         let mut linked = self.shards.index.linked_to(name);
         // A pending placement may move the shard, and would call off its merge.
@@ -268,16 +285,30 @@ impl State {
             .group_id(&upper)
             .expect("its group was created just above");
         self.file_shard(created, new);
-        self.edit_shard(cx, id, |shard| {
-            shard.slots.to = middle;
-            shard.load = (shard.load / 2).max(1);
-        });
+        self.found_membership(cx, created);
+        self.note_resharding(cx, id);
+        // With a replica set, the shard keeps its slots until its leader has filled the new half.
+        if !self.has_replica_set(id) {
+            self.edit_shard(cx, id, |shard| {
+                shard.slots.to = middle;
+                shard.load = (shard.load / 2).max(1);
+            });
+        }
         let sets = &mut Arc::make_mut(&mut self.shards).sets;
         sets.get_mut(&shard.set).expect("a shard's set exists").last = number;
         Ok(())
     }
 
     fn merge_shard(&mut self, cx: &mut Context<'_>, name: &GroupName) -> Result<(), Rejection> {
+        let half = self
+            .shards
+            .index
+            .linked_to(name)
+            .find(|it| self.is_forming(*it));
+        if let Some(half) = half {
+            self.cancel_split(cx, half);
+            return Ok(());
+        }
         let (_, lower) = self.find_settled(name)?;
         let next = self
             .shards()
@@ -285,6 +316,7 @@ impl State {
         let next = next.map(|(next, _)| next.clone());
         let next = next.ok_or_else(|| cannot(name, Message::LastShard))?;
         let (id, _) = self.find_settled(&next)?;
+        self.note_resharding(cx, id);
         self.edit_shard(cx, id, |upper| {
             upper.merges_into = Some(name.clone());
             for replica in &mut upper.replicas {
@@ -323,6 +355,12 @@ impl State {
         };
         if !leads(upper) || !leads(lower) {
             return Err(cannot(name, Message::NotLeadingBoth));
+        }
+        if self.has_replica_set(upper) {
+            return Err(cannot(name, Message::HostedWithSets));
+        }
+        if self.has_planners() && !shard.is_hosted() {
+            return Err(cannot(name, Message::ReplicasStillLoad));
         }
         self.end_shard(cx, upper);
         self.edit_shard(cx, lower, |shard| shard.slots.to = slots.to);

@@ -15,6 +15,8 @@ pub(crate) struct Place {
     pub(crate) weight: u32,
     /// Nodes with the same number share the value of the label by which replicas are spread.
     pub(crate) value: usize,
+    /// How many replicas of other sets it has.
+    pub(crate) elsewhere: u64,
     /// Whether it may get replicas.
     pub(crate) is_open: bool,
     /// Whether it is to lose those that it has.
@@ -32,6 +34,10 @@ pub(crate) struct Placed {
     pub(crate) nodes: Vec<usize>,
     /// Nodes that have its data, but are not to keep it. They come first for a new replica.
     pub(crate) spare: Vec<usize>,
+    /// Nodes that have not loaded it yet, so that choosing others costs no copy.
+    pub(crate) empty: Vec<usize>,
+    /// Nodes whose copy has made no progress for too long.
+    pub(crate) stalled: Vec<usize>,
     /// Nodes that cannot get it now.
     pub(crate) barred: Vec<usize>,
     /// Whether it stays where it is, as long as its nodes are not gone.
@@ -50,12 +56,25 @@ impl Plan<'_> {
         let value = self.places[to].value;
         let mut others = shard.nodes.iter().filter(|node| Some(**node) != from);
         !shard.barred.contains(&to)
+            && !shard.stalled.contains(&to)
             && !others.any(|node| *node == to || self.places[*node].value == value)
     }
 
     /// The node's load for its weight, to be compared only.
     fn relative(&self, node: usize) -> u128 {
         (u128::from(self.load[node]) << 32) / u128::from(self.places[node].weight)
+    }
+
+    /// The node's replicas of other sets for its weight, to be compared only.
+    fn elsewhere(&self, node: usize) -> u128 {
+        (u128::from(self.places[node].elsewhere) << 32) / u128::from(self.places[node].weight)
+    }
+
+    fn move_replica(&mut self, shard: &mut Placed, from: usize, to: usize) {
+        self.load[from] -= u64::from(shard.load);
+        self.load[to] += u64::from(shard.load);
+        let place = shard.nodes.iter_mut().find(|node| **node == from);
+        *place.expect("it hosts the shard") = to;
     }
 
     /// The open node for a new replica of a shard. Who has the data already comes first, then
@@ -69,7 +88,8 @@ impl Plan<'_> {
                     .into_iter()
                     .flat_map(|it| (it as u64).to_le_bytes()),
             );
-            (!shard.spare.contains(node), self.relative(*node), tie)
+            let load = (self.relative(*node), self.elsewhere(*node));
+            (!shard.spare.contains(node), load, tie)
         })
     }
 
@@ -97,16 +117,15 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
         let is_lost = |at: &usize| {
             let (place, before) = (&places[shard.nodes[*at]], &shard.nodes[..*at]);
             let is_doubled = before.iter().any(|it| places[*it].value == place.value);
-            place.is_gone || !shard.stays && (place.is_lost || is_doubled)
+            let is_stalled = shard.stalled.contains(&shard.nodes[*at]);
+            place.is_gone || !shard.stays && (place.is_lost || is_doubled || is_stalled)
         };
         let lost = (0..shard.nodes.len()).filter(is_lost);
         for at in lost.collect::<Vec<_>>() {
             let from = shard.nodes[at];
             // Without another node the replica stays, and with it the data.
             if let Some(to) = plan.best_for(number, shard, Some(from)) {
-                plan.load[from] -= u64::from(shard.load);
-                plan.load[to] += u64::from(shard.load);
-                shard.nodes[at] = to;
+                plan.move_replica(shard, from, to);
             }
         }
         while shard.nodes.len() < replicas
@@ -128,19 +147,78 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
             plan.load[from] -= u64::from(shard.load);
         }
     }
-    even_out(&mut plan, shards, is_thorough);
+    let receivers = match is_thorough {
+        true => (0..places.len()).filter(|it| places[*it].is_open).collect(),
+        false => underloaded(&plan, shards),
+    };
+    take_back(&mut plan, shards, &receivers);
+    even_out(&mut plan, shards, receivers);
+    fill_idle_nodes(&mut plan, shards);
 }
 
-fn even_out(plan: &mut Plan<'_>, shards: &mut [Placed], is_thorough: bool) {
-    let mut open: BTreeSet<usize> = (0..plan.places.len())
-        .filter(|node| plan.places[*node].is_open)
-        .collect();
-    let loads: Vec<u128> = open.iter().map(|node| plan.relative(*node)).collect();
-    let (Some(least), Some(most)) = (loads.iter().min(), loads.iter().max()) else {
-        return;
+/// The nodes that some move would help by a clear margin. Zones of different sizes never even out, so
+/// only moves that fit count. The margin keeps noise in the loads from moving anything.
+fn underloaded(plan: &Plan<'_>, shards: &[Placed]) -> BTreeSet<usize> {
+    let open = || (0..plan.places.len()).filter(|node| plan.places[*node].is_open);
+    let average = open().map(|it| plan.relative(it)).sum::<u128>() / open().count().max(1) as u128;
+    let most = (0..plan.places.len()).map(|it| plan.relative(it)).max();
+    let is_worthwhile = |from: usize, to: usize, moved: u32| {
+        let gap = plan.relative(from).saturating_sub(plan.relative(to));
+        gap * u128::from(UNEVEN_PART) > average
+            && plan.evens_out(from, to, moved.saturating_add(moved / 2))
     };
-    let average = loads.iter().sum::<u128>() / loads.len() as u128;
-    if !is_thorough && (most - least) * u128::from(UNEVEN_PART) <= average {
+    let can_gain = |to: &usize| {
+        let gap = most.unwrap_or(0) - plan.relative(*to);
+        gap * u128::from(UNEVEN_PART) > average
+            && shards.iter().filter(|it| !it.stays).any(|shard| {
+                shard.nodes.iter().any(|from| {
+                    is_worthwhile(*from, *to, shard.load) && plan.fits(shard, *to, Some(*from))
+                })
+            })
+    };
+    open().filter(can_gain).collect()
+}
+
+/// Returns replicas to nodes that still have their data, from nodes that have not loaded them yet.
+fn take_back(plan: &mut Plan<'_>, shards: &mut [Placed], receivers: &BTreeSet<usize>) {
+    for shard in shards.iter_mut().filter(|it| !it.stays) {
+        for to in shard.spare.clone() {
+            let mut empty = shard.empty.iter().copied();
+            let from = empty.find(|it| shard.nodes.contains(it) && plan.fits(shard, to, Some(*it)));
+            if let Some(from) = from.filter(|_| receivers.contains(&to)) {
+                plan.move_replica(shard, from, to);
+            }
+        }
+    }
+}
+
+/// A set with fewer replicas than nodes is even on any of them, so it goes to those that host least.
+fn fill_idle_nodes(plan: &mut Plan<'_>, shards: &mut [Placed]) {
+    let places = plan.places;
+    let is_idle = |node: &usize| places[*node].is_open && plan.load[*node] == 0;
+    let mut idle: Vec<_> = (0..places.len()).filter(is_idle).collect();
+    idle.sort_by_key(|node| plan.elsewhere(*node));
+    for to in idle {
+        // The replica counts at both ends, and the donor must have clearly more.
+        let after = (u128::from(places[to].elsewhere + 1) << 32) / u128::from(places[to].weight);
+        let movable = shards.iter().enumerate().filter(|(_, it)| !it.stays);
+        let moves = movable.flat_map(|(at, it)| it.nodes.iter().map(move |from| (at, *from)));
+        let found = moves
+            .filter(|(at, from)| {
+                plan.elsewhere(*from) >= after + after / u128::from(UNEVEN_PART)
+                    && places[to].weight >= places[*from].weight
+                    && plan.fits(&shards[*at], to, Some(*from))
+            })
+            .max_by_key(|(_, from)| plan.elsewhere(*from));
+        if let Some((at, from)) = found {
+            plan.move_replica(&mut shards[at], from, to);
+        }
+    }
+}
+
+/// Moves replicas to the `open` nodes until no move evens out more.
+fn even_out(plan: &mut Plan<'_>, shards: &mut [Placed], mut open: BTreeSet<usize>) {
+    if open.is_empty() {
         return;
     }
     let mut hosted: Vec<Vec<usize>> = vec![Vec::new(); plan.places.len()];
@@ -148,6 +226,10 @@ fn even_out(plan: &mut Plan<'_>, shards: &mut [Placed], is_thorough: bool) {
         for node in &shard.nodes {
             hosted[*node].push(at);
         }
+    }
+    for shards_of_node in &mut hosted {
+        // Replicas that are on their way already cost no further copy.
+        shards_of_node.sort_by_key(|at| shards[*at].empty.is_empty());
     }
     // Pairs of nodes between which nothing can move.
     let mut is_barren = vec![vec![false; plan.places.len()]; plan.places.len()];
@@ -168,15 +250,9 @@ fn even_out(plan: &mut Plan<'_>, shards: &mut [Placed], is_thorough: bool) {
             open.remove(&to);
             continue;
         };
-        let at = hosted[from].swap_remove(found);
+        let at = hosted[from].remove(found);
         hosted[to].push(at);
-        let load = u64::from(shards[at].load);
-        plan.load[from] -= load;
-        plan.load[to] += load;
-        let mut nodes = shards[at].nodes.iter_mut();
-        *nodes
-            .find(|node| **node == from)
-            .expect("it hosts the shard") = to;
+        plan.move_replica(&mut shards[at], from, to);
     }
 }
 
@@ -190,6 +266,7 @@ mod tests {
         let place = |at: usize| Place {
             weight: 1,
             value: at % 3,
+            elsewhere: 0,
             is_open: true,
             is_lost: false,
             is_gone: false,
@@ -342,6 +419,56 @@ mod tests {
             load(3)
         );
         assert!(moves(&loaded, &shards) <= 160);
+    }
+
+    #[test]
+    fn noise_in_the_loads_moves_nothing_in_zones_of_different_sizes() {
+        for count in [26, 100, 1_000] {
+            let places = zones(13);
+            let mut shards = placed(&places, count);
+            let before = shards.clone();
+            for round in 0..30 {
+                for (at, shard) in shards.iter_mut().enumerate() {
+                    let bytes = [at, round].into_iter().flat_map(usize::to_le_bytes);
+                    shard.load = 950 + (stable_hash(bytes) % 101) as u32;
+                }
+                place(&places, &mut shards, REPLICAS, false);
+                assert_eq!(moves(&before, &shards), 0, "{count} shards");
+            }
+        }
+    }
+
+    #[test]
+    fn node_that_is_filled_at_once_keeps_its_replicas() {
+        let mut places = zones(12);
+        let before = placed(&places, 400);
+        let mut shards = before.clone();
+        (places[0].is_open, places[0].is_lost) = (false, true);
+        place(&places, &mut shards, REPLICAS, false);
+        for (old, new) in before.iter().zip(&mut shards) {
+            new.spare = Vec::from_iter(old.nodes.contains(&0).then_some(0));
+            new.empty = new.nodes.clone();
+            new.empty.retain(|node| !old.nodes.contains(node));
+        }
+        place(&zones(12), &mut shards, REPLICAS, false);
+        assert_eq!(moves(&before, &shards), 0);
+    }
+
+    #[test]
+    fn small_sets_use_all_nodes_even_if_some_join_late() {
+        let mut sets = vec![placed(&zones(6), 2); 20];
+        for at in 0..sets.len() {
+            let mut places = zones(12);
+            for other in sets.iter().take(at).chain(sets.iter().skip(at + 1)) {
+                for (node, count) in counts(&zones(12), other).into_iter().enumerate() {
+                    places[node].elsewhere += count as u64;
+                }
+            }
+            place(&places, &mut sets[at], REPLICAS, false);
+            check(&places, &sets[at]);
+        }
+        let counts = counts(&zones(12), &sets.concat());
+        assert!(counts.iter().all(|it| it.abs_diff(10) <= 1), "{counts:?}");
     }
 
     #[test]

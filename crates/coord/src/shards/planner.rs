@@ -1,14 +1,16 @@
 //! Plans where replicas go and when they move. It runs on the leader, outside apply, so it can
 //! change without a feature level.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{ClusterTime, GroupName, NodeName};
 
 use super::actions::{ReplicaStep, ShardAction};
 use super::placement::{Place, Placed, place};
 use super::requests::Trigger;
-use super::{Replica, ReplicaPhase, SHARDS_MAX};
+use super::set_planner::{plan_set, stalled_loads};
+use super::{Replica, ReplicaPhase, SHARDS_MAX, Shard};
+use crate::groups::GroupId;
 use crate::plan::Draft;
 use crate::state::State;
 
@@ -16,8 +18,9 @@ use crate::state::State;
 const JOINING_MS: u64 = 1_000;
 /// How long reported loads are collected before they cause a placement.
 const LOADS_EVERY_MS: u64 = 60_000;
-/// A replica that loads for longer is stuck: its node may load others meanwhile.
-const STUCK_MS: u64 = 60_000;
+/// After an outage of many nodes: how long the first to return waits for the others, which still have
+/// their data.
+const RETURNING_MS: u64 = 30_000;
 /// A plan with this many actions places no further set. A set's placement is never cut short,
 /// because the rest might look too small to be worth moving.
 const PLACEMENTS_MAX: usize = SHARDS_MAX as usize;
@@ -57,29 +60,57 @@ impl State {
 
 fn placement_due(state: &State, set: &GroupName) -> Option<ClusterTime> {
     let requests = state.shards.requests.of(set);
+    let spec = &state.shards.sets[set].spec;
+    let joining_ms = match requests.is_some_and(|it| it.open.contains_key(&Trigger::Hosts))
+        && awaits_returns(state, set)
+    {
+        true => RETURNING_MS.min(spec.away_max_ms).max(JOINING_MS),
+        false => JOINING_MS,
+    };
     let open = requests.into_iter().flat_map(|it| &it.open);
     let requested = open.map(|(trigger, request)| {
         request.since.plus_ms(match trigger {
             Trigger::Created | Trigger::Order | Trigger::Rebalance => 0,
-            Trigger::Hosts => JOINING_MS,
+            Trigger::Hosts => joining_ms,
             Trigger::Loads => LOADS_EVERY_MS,
         })
     });
     let placed_at = requests.map_or(ClusterTime::ZERO, |it| it.placed_at);
-    let spec = &state.shards.sets[set].spec;
     let hosts = state
         .shards
         .hosts
         .values()
         .filter(|it| it.sets.contains(set));
     let gone = hosts.filter_map(|host| host.gone_at(spec));
-    requested.chain(gone.filter(|at| *at > placed_at)).min()
+    let moving = state.shards.moving.iter();
+    let moving =
+        moving.filter(|id| state.has_replica_set(**id) && state.shards.shards[*id].set == *set);
+    let stalled = moving.flat_map(|id| stalled_loads(state, *id).map(|(_, at)| at));
+    let overdue = gone.chain(stalled).filter(|at| *at > placed_at);
+    requested.chain(overdue).min()
+}
+
+/// Whether the last placement found no other nodes for replicas on nodes that are gone.
+fn awaits_returns(state: &State, set: &GroupName) -> bool {
+    let spec = &state.shards.sets[set].spec;
+    let hosts = state.shard_hosts();
+    let gone =
+        hosts.filter(|(_, it)| it.sets.contains(set) && it.is_gone(spec, state.cluster_time));
+    let gone: BTreeSet<_> = gone.map(|(node, _)| node).collect();
+    let mut shards = state.shards.shards.values();
+    !gone.is_empty() && shards.any(|it| it.set == *set && it.wanted().any(|it| gone.contains(it)))
 }
 
 /// The hosts of a set in the order of their names, as placement sees them.
 fn places(state: &State, set: &GroupName) -> (Vec<NodeName>, Vec<Place>) {
     let (spec, now) = (&state.shards.sets[set].spec, state.cluster_time);
     let mut values = BTreeMap::new();
+    let mut elsewhere: BTreeMap<&NodeName, u64> = BTreeMap::new();
+    for shard in state.shards.shards.values().filter(|it| it.set != *set) {
+        for node in shard.wanted() {
+            *elsewhere.entry(node).or_default() += 1;
+        }
+    }
     let hosts = state.shard_hosts().filter(|(_, it)| it.sets.contains(set));
     let places = hosts.enumerate().map(|(at, (node, host))| {
         let value = spec.spread.as_ref().map_or(at, |label| {
@@ -88,6 +119,7 @@ fn places(state: &State, set: &GroupName) -> (Vec<NodeName>, Vec<Place>) {
         let place = Place {
             weight: host.weight,
             value,
+            elsewhere: elsewhere.get(node).copied().unwrap_or(0),
             is_open: host.is_open(spec),
             is_lost: host.is_lost(spec, now),
             is_gone: host.is_gone(spec, now),
@@ -128,9 +160,11 @@ fn assignments(
 ) -> Vec<ShardAction> {
     let shards = state.shards.shards.iter();
     let shards: Vec<_> = shards
-        .filter(|(id, it)| it.set == *set && !state.is_merging(**id, it))
+        .filter(|(id, it)| it.set == *set && !state.is_pinned(**id, it))
         .collect();
-    let placed = shards.iter().map(|(_, shard)| {
+    let placed = shards.iter().map(|(id, shard)| {
+        let stalled = stalled_loads(state, **id).filter(|(_, at)| *at <= state.cluster_time);
+        let stalled = stalled.filter_map(|(node, _)| nodes.binary_search(node).ok());
         let on = |is: fn(&Replica) -> bool| {
             shard
                 .replicas
@@ -144,6 +178,8 @@ fn assignments(
             nodes: on(Replica::is_wanted),
             spare: on(|it| it.phase == ReplicaPhase::Surplus),
             barred: on(|it| it.phase == ReplicaPhase::Leaving),
+            empty: on(|it| !it.has_data()),
+            stalled: stalled.collect(),
             stays: shard.split_from.is_some(),
         }
     });
@@ -179,24 +215,30 @@ fn advance_moves(draft: &mut Draft<ShardAction>) {
         .map(|id| (*id, &state.shards.shards[id]))
         .collect();
     let mut loading: BTreeMap<&NodeName, u32> = BTreeMap::new();
-    for replica in moving.iter().flat_map(|(_, shard)| &shard.replicas) {
-        if let ReplicaPhase::Loading { since } = replica.phase
-            && since.plus_ms(STUCK_MS) > state.cluster_time
-        {
-            *loading.entry(&replica.node).or_default() += 1;
-            draft.wake_by(since.plus_ms(STUCK_MS));
+    for (id, shard) in &moving {
+        for replica in &shard.replicas {
+            if let Some(at) = state.stuck_at(*id, replica)
+                && at > state.cluster_time
+            {
+                *loading.entry(&replica.node).or_default() += 1;
+                draft.wake_by(at);
+            }
         }
     }
     let enough = draft.actions.len() + STEPS_MAX;
     for (id, shard) in moving {
         let name = || state.by_id(id).key.name.clone();
         let loads_max = state.shards.sets[&shard.set].spec.loads_max;
-        for replica in &shard.replicas {
+        let mut is_busy = is_changing(&state, id, shard);
+        for replica in in_retiring_order(&state, shard) {
             let node = &replica.node;
             let is_queued = replica.phase == ReplicaPhase::Planned
-                && loading.get(node).is_some_and(|count| *count >= loads_max);
+                && (is_busy || loading.get(node).is_some_and(|count| *count >= loads_max));
             if !is_queued && let Some(step) = state.safe_step(id, shard, replica) {
-                *loading.entry(node).or_default() += u32::from(step == ReplicaStep::Load);
+                if step == ReplicaStep::Load {
+                    *loading.entry(node).or_default() += 1;
+                    is_busy = is_complete(&state, id, shard);
+                }
                 draft.propose(ShardAction::Replica {
                     shard: name(),
                     node: node.clone(),
@@ -207,8 +249,48 @@ fn advance_moves(draft: &mut Draft<ShardAction>) {
         if shard.merges_into.is_some() {
             draft.propose(ShardAction::Unite { shard: name() });
         }
+        plan_set(draft, &state, id);
         if draft.actions.len() >= enough {
             return;
         }
     }
+    for id in state.shards.replica_sets.outdated.iter() {
+        if draft.actions.len() < enough && !state.shards.moving.contains(id) {
+            plan_set(draft, &state, *id);
+        }
+    }
+}
+
+fn is_complete(state: &State, id: GroupId, shard: &Shard) -> bool {
+    state.usable_replicas(id, shard) >= state.shards.sets[&shard.set].spec.replicas as usize
+}
+
+/// Whether a shard that lacks no replica is moving one. The next waits, because each additional
+/// replica raises the number of answers that a poll needs.
+fn is_changing(state: &State, id: GroupId, shard: &Shard) -> bool {
+    let is_on_its_way = |it: &Replica| match state.stuck_at(id, it) {
+        Some(at) => at > state.cluster_time,
+        None => !it.is_wanted() && state.safe_step(id, shard, it).is_some(),
+    };
+    let replicas = || shard.replicas.iter();
+    replicas().any(|it| it.phase == ReplicaPhase::Planned)
+        && replicas().any(is_on_its_way)
+        && is_complete(state, id, shard)
+}
+
+/// The replicas, first those that share their zone with one that stays. So a shard remains spread
+/// while several of its replicas move.
+pub(super) fn in_retiring_order<'a>(state: &State, shard: &'a Shard) -> Vec<&'a Replica> {
+    let mut replicas: Vec<_> = shard.replicas.iter().collect();
+    if let Some(label) = &state.shards.sets[&shard.set].spec.spread {
+        let zone = |it: &Replica| state.shards.hosts.get(&it.node)?.labels.get(label);
+        replicas.sort_by_key(|replica| {
+            let mut hosted = shard
+                .replicas
+                .iter()
+                .filter(|it| it.phase == ReplicaPhase::Hosted);
+            replica.is_wanted() || !hosted.any(|it| zone(it) == zone(replica))
+        });
+    }
+    replicas
 }

@@ -9,7 +9,6 @@ use imbl::OrdMap;
 use quorate_types::{ClusterTime, GroupName, Revision};
 use serde::{Deserialize, Serialize};
 
-use super::ShardStore;
 use crate::context::Context;
 use crate::state::State;
 
@@ -61,17 +60,6 @@ impl Requests {
 
     pub(super) fn forget(&mut self, set: &GroupName) {
         self.0.remove(set);
-    }
-}
-
-impl ShardStore {
-    /// What level 3 adds to a snapshot.
-    pub(crate) fn level3_part(&self) -> &Requests {
-        &self.requests
-    }
-
-    pub(crate) fn load_level3_part(&mut self, requests: Requests) {
-        self.requests = requests;
     }
 }
 

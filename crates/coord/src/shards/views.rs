@@ -2,9 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use quorate_types::{GroupName, NodeName, Phase, ReplicaStatus, ShardMove, ShardOrder};
+use quorate_types::{
+    GroupName, NodeAdmission, NodeName, Phase, ReplicaStatus, ShardMove, ShardOrder,
+};
 
 use crate::context::Context;
+use crate::groups::GroupId;
 use crate::reply::Rejection;
 use crate::shards::{Replica, ReplicaPhase, Shard};
 use crate::state::State;
@@ -47,8 +50,18 @@ impl State {
     /// What a shard waits for, for people.
     #[must_use]
     pub fn shard_waits_for(&self, name: &GroupName, shard: &Shard) -> Option<String> {
-        let moves = shard.replicas.iter().find_map(|it| self.move_waits_for(it));
-        let stays = || shard.replicas.iter().find_map(|it| self.stays_because(it));
+        let id = self.group_id(name)?;
+        if let Some(parent) = shard.split_from.as_ref().filter(|_| self.is_forming(id)) {
+            return Some(format!("the leader of {parent:?} moves its data here"));
+        }
+        let mut replicas = shard.replicas.iter();
+        let moves = replicas.find_map(|it| self.move_waits_for(id, it));
+        let stays = || {
+            shard
+                .replicas
+                .iter()
+                .find_map(|it| self.stays_because(id, it))
+        };
         let merges = || {
             let into = shard.merges_into.as_ref()?;
             Some(format!("its leader moves the data to {into:?}"))
@@ -71,16 +84,28 @@ impl State {
         }
     }
 
-    fn move_waits_for(&self, replica: &Replica) -> Option<String> {
+    fn move_waits_for(&self, id: GroupId, replica: &Replica) -> Option<String> {
         let node = &replica.node;
         Some(match replica.phase {
             _ if self.is_away(node) => format!("node {node:?} is away"),
+            ReplicaPhase::Loading { .. }
+                if self.standing_copy(id, node).is_some_and(|it| it.is_loaded) =>
+            {
+                format!("node {node:?} has loaded it, and its leader is to confirm that")
+            }
+            ReplicaPhase::Loading { since } if self.has_replica_set(id) => {
+                let seconds = self.cluster_time.ms_since(since) / 1_000;
+                format!("node {node:?} loads it; its last progress was {seconds} s ago")
+            }
             ReplicaPhase::Loading { since } => {
                 let seconds = self.cluster_time.ms_since(since) / 1_000;
                 format!("node {node:?} loads it, for {seconds} s so far")
             }
             ReplicaPhase::Planned => format!("node {node:?} loads others first"),
             ReplicaPhase::Leaving => format!("node {node:?} hands it over"),
+            ReplicaPhase::Hosted if !self.is_replica_ready(id, node) => {
+                format!("node {node:?} should have it, but does not contend")
+            }
             ReplicaPhase::Hosted | ReplicaPhase::Surplus => return None,
         })
     }
@@ -95,15 +120,29 @@ impl State {
     }
 
     /// Why a node keeps a replica that it is to give up.
-    fn stays_because(&self, replica: &Replica) -> Option<String> {
+    fn stays_because(&self, id: GroupId, replica: &Replica) -> Option<String> {
         let node = &replica.node;
         if replica.phase == ReplicaPhase::Surplus {
-            return Some(format!(
-                "node {node:?} keeps it until enough others can lead"
-            ));
+            let until = self.retirement_waits_for(id);
+            return Some(format!("node {node:?} keeps it until {until}"));
         }
         let is_drained = self.shards.hosts.get(node).is_some_and(|it| it.is_drained);
         is_drained.then(|| format!("no other node can host it instead of {node:?}"))
+    }
+
+    fn retirement_waits_for(&self, id: GroupId) -> String {
+        let shard = &self.shards.shards[&id];
+        if self.shards.sets[&shard.set].is_restored {
+            return format!("`quorate shards rebalance {}` ends the restore", shard.set);
+        }
+        let closed = shard
+            .wanted()
+            .find_map(|node| match self.node(node)?.admission {
+                NodeAdmission::Open => None,
+                NodeAdmission::Cordoned => Some(format!("node {node:?} is no longer cordoned")),
+                NodeAdmission::Draining => Some(format!("node {node:?} is no longer drained")),
+            });
+        closed.unwrap_or_else(|| "enough others can lead".to_owned())
     }
 
     /// What an order would do.

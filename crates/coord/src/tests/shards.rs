@@ -1,6 +1,7 @@
 //! Shards: placing, moving, splitting and merging, while nodes come and go.
 
 mod plans;
+mod safety;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -479,7 +480,7 @@ fn replicas_move_although_there_are_fewer_zones_than_replicas() {
 }
 
 #[test]
-fn nodes_of_a_restored_cluster_forget_nothing_until_an_operator_says_so() {
+fn nodes_of_a_restored_cluster_keep_copies_that_it_does_not_know() {
     let mut fleet = Fleet::new(&["a1", "b1", "c1"], 3);
     let restore = Restore {
         ttl_ms_longest: 0,
@@ -496,7 +497,7 @@ fn nodes_of_a_restored_cluster_forget_nothing_until_an_operator_says_so() {
     };
     assert_eq!(others(&fleet), 0);
     done(&fleet.steer(ShardOrder::Rebalance { set: group("s") }));
-    assert_eq!(others(&fleet), 1);
+    assert_eq!(others(&fleet), 0);
 }
 
 #[test]

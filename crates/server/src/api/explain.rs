@@ -1,7 +1,7 @@
 //! Explains in words who leads a group and why, and shows the contract's table.
 
 use quorate_coord as coord;
-use quorate_types::{Action, Cause, ClusterTime, GroupName, NodeAdmission, Phase};
+use quorate_types::{Action, Cause, ClusterTime, GroupName, NodeAdmission, NodeName, Phase};
 use quorate_wire::api;
 
 use super::convert;
@@ -15,6 +15,7 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
         now: version.cluster_time_now(),
         ..state.explain(name)?
     };
+    let block = state.poll_block(group);
     let mut contenders = Vec::new();
     if let Some(holder) = found.tenure.as_ref().and_then(|tenure| tenure.holder)
         && let Some(contender) = group.contenders.get(&holder)
@@ -42,6 +43,19 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
         let verdict = match &other.excluded {
             _ if successor.is_some_and(|successor| successor.session == other.session) => {
                 "it is the chosen successor".to_owned()
+            }
+            None | Some(coord::Exclusion::HeldLast) if found.phase == Phase::Polling => {
+                let asked = group
+                    .tenure
+                    .as_ref()
+                    .and_then(|it| it.asked.get(&other.session));
+                match asked.copied().flatten() {
+                    Some(position) => format!("it answered the poll with position {}", position.0),
+                    None => "it has not answered the poll".to_owned(),
+                }
+            }
+            None if group.tenure.is_none() && state.awaits_split(group) => {
+                "it waits for the split to finish".to_owned()
             }
             Some(exclusion) => excluded(exclusion, found.now),
             None => "it is about to be elected".to_owned(),
@@ -71,14 +85,35 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
         revoked_for: past.revoked_for,
         fault_reports: past.reports.iter().cloned().collect(),
     });
+    let way_out = block.as_ref().map(|_| {
+        format!(
+            "if the missing data does not return, `quorate accept-loss {name}` shows the way out"
+        )
+    });
+    let set = state.membership(name).map(|membership| {
+        let nodes = membership.set.members.iter().map(|it| it.node.as_str());
+        let (nodes, acks) = (nodes.collect::<Vec<_>>().join(", "), membership.set.acks);
+        let start = membership.starts.last();
+        let start = start.map_or_else(String::new, |(_, at)| {
+            format!("; the last leader began at {at}")
+        });
+        format!("the replica set is [{nodes}], and a write needs {acks} besides the leader{start}")
+    });
     let tenure = found.tenure.as_ref();
     let reports = tenure.map_or(&[][..], |tenure| &tenure.reports);
     Some(api::Explanation {
         revision: state.revision(),
         state: convert::group_state(group),
-        reason: reason(group, &found),
+        reason: match &block {
+            Some(block) => format!("{}: {}", reason(group, &found), poll_block(block)),
+            None => reason(group, &found),
+        },
         contenders,
-        pending: pending(group, &found),
+        pending: pending(group, &found)
+            .into_iter()
+            .chain(way_out)
+            .chain(set)
+            .collect(),
         history: history.collect(),
         cluster_time_ms: found.now.0,
         fault_reports: reports.to_vec(),
@@ -119,6 +154,48 @@ fn reason(group: &coord::Group, found: &coord::Explanation) -> String {
     }
 }
 
+/// Why a poll elects nobody, and the way out.
+pub(super) fn poll_block(block: &coord::PollBlock) -> String {
+    use coord::PollBlock;
+    let list = |nodes: &[NodeName]| {
+        nodes
+            .iter()
+            .map(NodeName::as_str)
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
+    match block {
+        PollBlock::Votes {
+            counted,
+            needed,
+            silent,
+            wiped,
+        } => {
+            let mut reason = format!("only {counted} of the {needed} answers that it needs count");
+            for (nodes, what) in [(silent, "no answer from"), (wiped, "no data on")] {
+                if !nodes.is_empty() {
+                    reason += &format!("; {what} {}", list(nodes));
+                }
+            }
+            reason
+        }
+        PollBlock::Silent(nodes) => format!("no answer from {}", list(nodes)),
+        PollBlock::Behind { released } => {
+            format!("nobody has reached position {released}, at which the last leader released it")
+        }
+        PollBlock::Unelectable(node) => {
+            format!("{node} has the newest data, but failed here or lacks a label")
+        }
+        PollBlock::ChangedAfterSnapshot(node) => format!(
+            "{node} knows of a move, split or merge after the restored snapshot, so other nodes or \
+             shards may have newer data"
+        ),
+        PollBlock::NewAtSnapshot => {
+            "it had no copies yet in the restored snapshot, so other nodes may have its data".into()
+        }
+    }
+}
+
 fn criterion(by: coord::Criterion) -> &'static str {
     match by {
         coord::Criterion::Only => "nobody else was eligible",
@@ -135,6 +212,7 @@ fn criterion(by: coord::Criterion) -> &'static str {
 fn excluded(exclusion: &coord::Exclusion, now: ClusterTime) -> String {
     match exclusion {
         coord::Exclusion::SessionRevoked => "its session is revoked".to_owned(),
+        coord::Exclusion::NotAMember => "its copy is not in the replica set".to_owned(),
         coord::Exclusion::Withdrawing => "it has withdrawn".to_owned(),
         coord::Exclusion::NotOpen {
             admission: NodeAdmission::Draining,

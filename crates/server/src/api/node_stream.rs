@@ -11,7 +11,7 @@ use std::time::Duration;
 use quorate_coord::{CONTRACT_VERSIONS, Command, DirectiveCursor, Place, Reply, RequestKey};
 use quorate_replica::{Request, Response};
 use quorate_types::{Action, ContractVersion, RequestId, Revision, SessionKey};
-use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, NodeDown, NodeUp};
+use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, NodeDown, NodeUp, SessionDown};
 use tokio::sync::mpsc;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
@@ -32,8 +32,8 @@ const KEEP_ALIVES_MAX: usize = 64;
 /// Maximum number of unanswered requests of one stream; a correct node has one.
 const REQUESTS_MAX: usize = 16;
 
-type Down = mpsc::Sender<Result<NodeDown, ApiError>>;
-type Room<'a> = mpsc::Permit<'a, Result<NodeDown, ApiError>>;
+type Down = mpsc::Sender<Result<SessionDown, ApiError>>;
+type Room<'a> = mpsc::Permit<'a, Result<SessionDown, ApiError>>;
 
 /// The stream ends, because the node is gone or was told an error.
 struct End;
@@ -43,7 +43,7 @@ pub(super) fn start(
     api: Arc<ApiState>,
     caller: Caller,
     up: ApiStream<NodeUp>,
-) -> ApiStream<NodeDown> {
+) -> ApiStream<SessionDown> {
     let (down, receiver) = mpsc::channel(QUEUE_ITEMS);
     tokio::spawn(async move {
         api.metrics.node_streams.increment(1.0);
@@ -57,7 +57,9 @@ pub(super) fn start(
 }
 
 async fn send(down: &Down, message: NodeDown) -> Result<(), End> {
-    down.send(Ok(message)).await.map_err(|_| End)
+    down.send(Ok(SessionDown::Plain(message)))
+        .await
+        .map_err(|_| End)
 }
 
 async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &Down) -> End {
@@ -233,7 +235,7 @@ async fn resume(
 
 /// The next item for the node.
 enum Next {
-    Message(NodeDown),
+    Message(SessionDown),
     /// Nothing more for now.
     All,
     /// A directive is missing: start over from the current state.
@@ -262,7 +264,7 @@ struct NodeStream<'a> {
     /// Also has the session.
     cursor: DirectiveCursor,
     /// Messages to send before further directives.
-    ready: VecDeque<NodeDown>,
+    ready: VecDeque<SessionDown>,
     /// The batch being sent, and the position among the session's directives in it.
     batch: Option<(Arc<Batch>, usize)>,
     answers: mpsc::UnboundedSender<Answer>,
@@ -342,9 +344,10 @@ impl<'a> NodeStream<'a> {
 
     /// Ends the stream of a session that has ended, after sending the waiting answers.
     async fn gone(&mut self) -> End {
-        self.ready.push_back(NodeDown::SessionGone);
+        self.ready
+            .push_back(SessionDown::Plain(NodeDown::SessionGone));
         for message in self.ready.drain(..) {
-            let _ = send(self.down, message).await; // the stream ends either way
+            let _ = self.down.send(Ok(message)).await; // the stream ends either way
         }
         End
     }
@@ -359,17 +362,20 @@ impl<'a> NodeStream<'a> {
         };
         if is_first {
             let session = state.session(self.cursor.session().id).expect("it stands");
-            self.ready.push_back(NodeDown::Opened {
+            let opened = NodeDown::Opened {
                 session: self.cursor.session(),
                 ttl_ms: session.ttl_ms,
                 ttl_ms_min_safe: self.api.ttl_ms_min_safe,
                 contract: self.contract,
                 cluster: self.api.cluster,
-            });
+            };
+            self.ready
+                .push_back(SessionDown::Opened(opened, self.api.drift));
         }
-        self.ready.push_back(NodeDown::Standing {
+        self.ready.push_back(SessionDown::Standing {
             directive_seq: standing.directive_seq,
             tenures: standing.parts,
+            replicas: state.replica_standing(self.cursor.session().id),
         });
         Ok(())
     }
@@ -383,7 +389,7 @@ impl<'a> NodeStream<'a> {
                 Next::All => break,
                 Next::Gap => return Ok(false),
                 Next::Gone => {
-                    free.send(Ok(NodeDown::SessionGone));
+                    free.send(Ok(SessionDown::Plain(NodeDown::SessionGone)));
                     return Err(End);
                 }
             }
@@ -400,11 +406,11 @@ impl<'a> NodeStream<'a> {
         let Some((batch, next)) = &mut self.batch else {
             return Next::All;
         };
-        while let Some(directive) = batch.directive(self.cursor.session(), *next) {
+        while let Some((seq, message)) = batch.directive(self.cursor.session(), *next) {
             *next += 1;
-            match self.cursor.place(directive.seq) {
+            match self.cursor.place(seq) {
                 Place::Known => {}
-                Place::Next => return Next::Message(NodeDown::Directive(directive.into())),
+                Place::Next => return Next::Message(message),
                 Place::Gap => return Next::Gap,
             }
         }
@@ -496,10 +502,10 @@ impl<'a> NodeStream<'a> {
                 ApiErrorKind::Overloaded,
                 format!("{REQUESTS_MAX} requests of this session are waiting"),
             );
-            self.ready.push_back(NodeDown::Refused {
+            self.ready.push_back(SessionDown::Plain(NodeDown::Refused {
                 request_seq: Some(seq),
                 error: error.retry_after_ms(100),
-            });
+            }));
             return;
         }
         self.requests += 1;
@@ -571,7 +577,7 @@ impl<'a> NodeStream<'a> {
                 }
             }
         };
-        self.ready.push_back(message);
+        self.ready.push_back(SessionDown::Plain(message));
         Ok(())
     }
 }

@@ -53,7 +53,7 @@ pub(super) fn of_rejection(rejection: &Rejection) -> ApiError {
             ApiErrorKind::Invalid
         }
         Rejection::NeedsApproval { .. } => ApiErrorKind::NeedsApproval,
-        Rejection::OwnChange { .. } => ApiErrorKind::PermissionDenied,
+        Rejection::OwnChange { .. } | Rejection::NameOwned { .. } => ApiErrorKind::PermissionDenied,
         Rejection::UnknownOperation { .. } => ApiErrorKind::UnknownOperation,
         Rejection::CannotSteer { .. } => ApiErrorKind::Invalid,
         Rejection::StaleStep { .. } => ApiErrorKind::StaleStep,

@@ -7,11 +7,11 @@ use quorate_coord::{Command, Shard, State};
 use quorate_types::{Action, GroupName, LogIndex, NodeName, ReplicaStatus, Revision};
 use quorate_wire::api::{
     ApiError, Caller, CreateShards, Done, FinishMerge, Freshness, HostShards, ListShards, Mutation,
-    ReplicaView, ShardHostView, ShardList, ShardNews, ShardSetView, ShardView, SteerShards,
-    TakeShards,
+    PAGE_MAX, PageShards, ReplicaView, SetHealth, ShardHostView, ShardList, ShardNews, ShardPage,
+    ShardSetView, ShardView, SteerShards, TakeShards,
 };
 
-use super::{ApiState, refusal};
+use super::{ApiState, PAGE_BYTES, refusal};
 
 /// How long the answer to an order waits for its placement.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -160,6 +160,43 @@ impl ApiState {
             moves: preview.moves,
             effect: preview.effect,
         })
+    }
+
+    pub(super) async fn page_shards(
+        &self,
+        caller: &Caller,
+        request: PageShards,
+    ) -> Result<ShardPage, ApiError> {
+        let on = Some(request.set.as_ref().map_or("", GroupName::as_str));
+        let version = self
+            .read(caller, request.freshness, Action::View, on)
+            .await?;
+        let state = &version.state;
+        let mut page = ShardPage::new(state.revision(), Vec::new(), None, Vec::new());
+        let Some(set) = &request.set else {
+            for (set, it) in state.shard_health(version.cluster_time_now()) {
+                let health =
+                    SetHealth::new(set.clone(), it.leaderless, it.under_replicated, it.stuck);
+                page.health.push(health);
+            }
+            return Ok(page);
+        };
+        let is_asked = |it: &Shard| it.set == *set && it.slots.from >= request.from_slot;
+        let mut shards: Vec<_> = state.shards().filter(|(_, it)| is_asked(it)).collect();
+        shards.sort_by_key(|(_, shard)| shard.slots.from);
+        let mut bytes = 0;
+        for (name, shard) in shards {
+            if bytes >= PAGE_BYTES || page.shards.len() == PAGE_MAX as usize {
+                page.next_slot = Some(shard.slots.from);
+                break;
+            }
+            let view = view(state, name, shard);
+            let nodes = view.replicas.iter().map(|it| it.node.as_str().len() + 8);
+            bytes += name.as_str().len() + nodes.sum::<usize>();
+            bytes += view.waits_for.as_ref().map_or(0, String::len);
+            page.shards.push(view);
+        }
+        Ok(page)
     }
 
     pub(super) async fn steer_shards(

@@ -1,10 +1,39 @@
-//! Problems of this server that need an operator. `quorate status` prints each as a line.
+//! Problems that need an operator. `quorate status` prints each as a line.
 
+use quorate_consensus::Role;
+use quorate_coord::ShardHealth;
 use quorate_replica::{PlannerFault, Status};
 use quorate_wire::api::Warning;
 
-pub(super) fn of(status: &Status) -> Vec<Warning> {
-    status.planner_fault.map(of_planner).into_iter().collect()
+use crate::publish::Version;
+
+pub(super) fn of(status: &Status, version: &Version) -> Vec<Warning> {
+    let mut warnings = Vec::from_iter(status.planner_fault.map(of_planner));
+    // All servers know this, and one line is enough.
+    if status.role == Role::Leader {
+        warnings.extend(of_shards(version.shard_health()));
+    }
+    warnings
+}
+
+fn of_shards(health: ShardHealth) -> impl Iterator<Item = Warning> {
+    let counts = [
+        ("shards_leaderless", health.leaderless, "without a leader"),
+        (
+            "shards_under_replicated",
+            health.under_replicated,
+            "short of replicas",
+        ),
+        ("shards_stuck", health.stuck, "stuck in a move"),
+    ];
+    let counts = counts.into_iter().filter(|(_, count, _)| *count > 0);
+    counts.map(|(code, count, what)| {
+        let shards = if count == 1 { "shard is" } else { "shards are" };
+        Warning::new(
+            code,
+            format!("{count} {shards} {what}; see `quorate shards list`"),
+        )
+    })
 }
 
 fn of_planner(fault: PlannerFault) -> Warning {

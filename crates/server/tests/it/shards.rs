@@ -54,7 +54,9 @@ async fn host(cluster: &Cluster) -> (Node, SessionKey, Revision) {
         news.revision
     });
     let known = hosted.await.unwrap();
-    assert_eq!(client.list_warnings(TIMEOUT).await, Ok(Vec::new()));
+    let warnings = client.list_warnings(TIMEOUT).await.unwrap();
+    let codes: Vec<_> = warnings.iter().map(|it| it.code.as_str()).collect();
+    assert_eq!(codes, ["shards_leaderless", "shards_under_replicated"]);
     (node, session, known)
 }
 

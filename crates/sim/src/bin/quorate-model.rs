@@ -13,16 +13,17 @@ type Suite = fn(&Wanted) -> Vec<Report>;
 const SUITES: &[(&str, Suite)] = &[
     ("coord", model::coord::sizes::run),
     ("consensus", model::consensus::sizes::run),
+    ("sets", model::sets::run),
 ];
 
-/// Explores all states of small models: of the state machine (coord), and of the backbone's
-/// elections (consensus).
+/// Explores all states of small models: of the state machine (coord), of the backbone's elections
+/// (consensus), and of the rules of replica sets (sets).
 ///
 /// Exits with 1 if an invariant is violated, and prints the shortest trace that leads to it.
 #[derive(Parser)]
 struct Options {
     /// The model to run.
-    #[arg(default_value = "all", value_parser = ["coord", "consensus", "all"])]
+    #[arg(default_value = "all", value_parser = ["coord", "consensus", "sets", "all"])]
     model: String,
     /// Include bigger sizes, which need minutes and gigabytes of memory.
     #[arg(long)]

@@ -16,6 +16,8 @@ impl World {
     pub(super) fn draw_caller(&mut self, command: &Command) -> Principal {
         let other = match command {
             Command::Decide { .. } => self.approver(),
+            // She would own the agent's name, and no operation could end.
+            Command::OfferSteps { .. } => "sim",
             _ => "eve",
         };
         // With too many refusals, moves and operations would hardly get under way.

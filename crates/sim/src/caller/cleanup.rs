@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use quorate_coord::{Command, Operation, State, StepPhase};
+use quorate_coord::{Command, NameCommand, Operation, State, StepPhase};
 use quorate_types::{
     NodeAdmission, NodeName, OperationOrder, ShardOrder, StepCondition, StepPlace, StepResult,
 };
@@ -46,6 +46,11 @@ impl World {
         }
         let lacks_agent = |name| state.agents().all(|(node, _)| node != name);
         if let Some(node) = self.nodes.iter().position(|it| lacks_agent(&it.spec.name)) {
+            // Another user may have taken the agent's name.
+            if state.is_guarded() && state.feature_level().0 >= 3 && self.random.u8(..4) == 0 {
+                let node = self.nodes[node].spec.name.clone();
+                return Some(Command::Names(NameCommand::Release { node }));
+            }
             return Some(self.start_agent(node));
         }
         self.report_step(StepResult::Done).or_else(|| {

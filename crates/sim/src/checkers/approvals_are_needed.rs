@@ -52,7 +52,7 @@ fn governed(command: &Command) -> Option<(Action, &str)> {
             admission: NodeAdmission::Draining,
             ..
         } => (Action::Drain, ""),
-        Command::Access { .. } => (Action::ChangeAccess, ""),
+        Command::Access { .. } | Command::Names(_) => (Action::ChangeAccess, ""),
         _ => return None,
     })
 }

@@ -246,7 +246,8 @@ impl Step<'_> {
             // `steps_run_once` follows them.
             Command::SteerOperation { .. }
             | Command::ReportStep { .. }
-            | Command::Operations(_) => None,
+            | Command::Operations(_)
+            | Command::Names(_) => None,
             Command::CreateShards { set, count, .. } => {
                 let shards = after.shards().filter(|(_, shard)| shard.set == *set);
                 (shards.count() != *count as usize).then_some("a shard is missing")
@@ -529,6 +530,7 @@ fn is_so(state: &State, rejection: &Rejection) -> bool {
         | Rejection::NotGranted { .. }
         | Rejection::NoAdmin
         | Rejection::OwnChange { .. }
+        | Rejection::NameOwned { .. }
         | Rejection::CannotSteer { .. }
         | Rejection::StaleStep { .. }
         | Rejection::CannotChangeShard { .. } => true,

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_coord::{Command, Envelope, Event, NodeSpec, Outcome, Reply, RequestKey};
+use quorate_coord::{Command, Criterion, Envelope, Event, NodeSpec, Outcome, Reply, RequestKey};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
     DirectiveKind, GroupKey, GroupName, GroupSpec, NodeAdmission, NodeName, Phase, SessionId,
@@ -36,6 +36,8 @@ pub struct Eligible {
     standing: BTreeMap<GroupName, BTreeSet<SessionId>>,
     /// The elected session of each group, and whether it still prepares.
     held: BTreeMap<GroupKey, (SessionId, bool)>,
+    /// From feature level 3 on, a poll's highest answer comes before cordons and drains.
+    has_floors: bool,
     /// Choices that were checked.
     pub checked: u64,
     /// Those of nodes with a limit.
@@ -72,6 +74,7 @@ impl Eligible {
             self.on_event(entry, event, command)?;
         }
         match command {
+            Some(Command::RaiseFeatureLevel { level }) => self.has_floors |= level.0 >= 3,
             // Deadlines fired earlier, and could still elect a session that withdraws here.
             Some(Command::Withdraw { session, groups }) if has_effect => {
                 for group in groups {
@@ -175,9 +178,13 @@ impl Eligible {
                     if matches!(from, Phase::Vacant | Phase::Polling) =>
                 {
                     let prepares = *to == Phase::Preparing;
-                    let verdict = self.on_chosen(group, holder);
+                    // `polls_are_answered` checks that nobody answered higher.
+                    let is_needed = self.has_floors && tenure.won_by == Some(Criterion::Position);
+                    let verdict = self.on_chosen(group, holder, is_needed);
                     // Fresher data come before limits, unless everything was handed over.
-                    if *from == Phase::Vacant || has_complete_release(entry, &tenure.key) {
+                    if *from == Phase::Vacant
+                        || has_complete_release(entry, &tenure.key) && !is_needed
+                    {
                         self.within_limits(group, holder, prepares)?;
                     }
                     self.held.insert(group.clone(), (holder, prepares));
@@ -196,15 +203,15 @@ impl Eligible {
             (Event::Directive { session, directive }, _)
                 if *directive.kind == DirectiveKind::CatchUp =>
             {
-                return self.on_chosen(&directive.tenure.group_key(), session.id);
+                return self.on_chosen(&directive.tenure.group_key(), session.id, false);
             }
             _ => {}
         }
         Ok(())
     }
 
-    /// A session was chosen to lead a group, now or next.
-    fn on_chosen(&mut self, group: &GroupKey, session: SessionId) -> Verdict {
+    /// A session was chosen to lead a group, now or next. `is_needed`: for data that no open node has.
+    fn on_chosen(&mut self, group: &GroupKey, session: SessionId, is_needed: bool) -> Verdict {
         self.checked += 1;
         let Some(process) = self.processes.get(&session) else {
             return violated(group, session, "which has ended, or has no node");
@@ -216,7 +223,10 @@ impl Eligible {
         if !self.standing.get(&group.name).is_some_and(stands) {
             return violated(group, session, "which does not stand there");
         }
-        let admission = self.admissions.get(&process.spec.name);
+        let admission = self
+            .admissions
+            .get(&process.spec.name)
+            .filter(|_| !is_needed);
         if let Some(not_open) = admission.filter(|admission| **admission != NodeAdmission::Open) {
             let why = format!("whose node {:?} is {not_open:?}", process.spec.name);
             return violated(group, session, &why);

@@ -143,7 +143,11 @@ fn undone(
         let node = eligible(state, group, *session);
         node.is_some_and(|node| has_room(node, state))
     };
+    // The new half of a split waits for nodes that may still serve its slots.
+    let is_splitting = state.feature_level() >= FeatureLevel(3)
+        && (state.shard(&group.key.name)).is_some_and(|it| it.split_from.is_some());
     match group.phase {
+        Phase::Vacant if is_splitting => None,
         Phase::Vacant if may_grant && group.contenders.keys().any(fits) => {
             Some("is vacant, though a contender has room for it")
         }

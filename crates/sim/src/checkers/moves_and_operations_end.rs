@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use quorate_coord::{NodeSpec, ReplicaPhase, Shard, State};
-use quorate_types::{FeatureLevel, GroupName, OperationNumber, ShardSpec};
+use quorate_types::{FeatureLevel, GroupName, NodeName, OperationNumber, ShardSpec};
 
 use super::{Verdict, Violation};
 
@@ -22,6 +22,8 @@ pub struct Endings {
     /// Shards that took over another at level 2. That level is frozen, and forgets the replicas that
     /// were ordered during the merge; raising it repairs them.
     merged_at_level2: BTreeSet<GroupName>,
+    /// The nodes that were told to host each shard at level 3. Only they are told to delete it.
+    told: BTreeSet<(GroupName, NodeName)>,
 }
 
 impl Endings {
@@ -29,14 +31,29 @@ impl Endings {
     pub fn on_committed(&mut self, before: &State, after: &State) {
         if after.feature_level() >= FeatureLevel(3) {
             self.merged_at_level2.clear();
+            self.note_told(after);
         } else if after.shards_changed_at() > before.shards_changed_at() {
-            let ended = before.shards().filter(|(name, _)| after.shard(name).is_none());
+            let ended = before
+                .shards()
+                .filter(|(name, _)| after.shard(name).is_none());
             (self.merged_at_level2).extend(ended.filter_map(|(_, it)| it.merges_into.clone()));
         }
         if after.feature_level() > before.feature_level() {
             self.shards_at_raise += before.shards().filter(|(_, it)| it.is_moving()).count() as u64;
             self.operations_at_raise +=
                 before.operations().filter(|(_, it)| !it.is_over).count() as u64;
+        }
+    }
+
+    fn note_told(&mut self, state: &State) {
+        self.told.retain(|(name, _)| state.shard(name).is_some());
+        for (name, shard) in state.shards() {
+            let told = shard
+                .replicas
+                .iter()
+                .filter(|it| it.phase != ReplicaPhase::Planned);
+            self.told
+                .extend(told.map(|it| (name.clone(), it.node.clone())));
         }
     }
 
@@ -60,6 +77,12 @@ impl Endings {
             for (name, shard) in state.shards().filter(|(_, it)| it.set == *set) {
                 let copies = (0..nodes.len())
                     .filter(|node| has_loaded(*node, name))
+                    .filter(|node| {
+                        state.feature_level() < FeatureLevel(3)
+                            || self
+                                .told
+                                .contains(&(name.clone(), nodes[*node].name.clone()))
+                    })
                     .count();
                 let is_hosted = shard
                     .replicas

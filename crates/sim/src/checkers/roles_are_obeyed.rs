@@ -140,7 +140,7 @@ impl Roles {
             | Command::SteerShards { .. }
             | Command::StartOperation { .. }
             | Command::SteerOperation { .. } => operates(&[""]),
-            Command::Access { .. } => self.has(caller, AccessRole::Admin, &[]),
+            Command::Access { .. } | Command::Names(_) => self.has(caller, AccessRole::Admin, &[]),
             _ => true,
         }
     }

@@ -24,23 +24,23 @@ same_variants!(
     [Leads, Ready, Loading, Planned, Leaving, Away]
 );
 
-fn group_name_or_none(name: &str) -> Decoded<Option<GroupName>> {
+pub(super) fn group_name_or_none(name: &str) -> Decoded<Option<GroupName>> {
     match name {
         "" => Ok(None),
         name => group_name(name).map(Some),
     }
 }
 
-fn text<T: ToString>(value: Option<T>) -> String {
+pub(super) fn text<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(String::new, |value| value.to_string())
 }
 
-fn slots(slots: Option<proto::Slots>) -> Decoded<Slots> {
+pub(super) fn slots(slots: Option<proto::Slots>) -> Decoded<Slots> {
     let proto::Slots { from, to } = required(slots, "slots")?;
     Ok(Slots { from, to })
 }
 
-fn slots_to(Slots { from, to }: Slots) -> Option<proto::Slots> {
+pub(super) fn slots_to(Slots { from, to }: Slots) -> Option<proto::Slots> {
     Some(proto::Slots { from, to })
 }
 
@@ -118,7 +118,7 @@ fn order_to(order: ShardOrder) -> proto::ShardOrder {
     proto::ShardOrder { order: Some(order) }
 }
 
-fn view(view: proto::ShardView) -> Decoded<ShardView> {
+pub(super) fn view(view: proto::ShardView) -> Decoded<ShardView> {
     let replica = |replica: proto::ReplicaView| {
         Ok(ReplicaView {
             node: node_name(&replica.node)?,
@@ -134,7 +134,7 @@ fn view(view: proto::ShardView) -> Decoded<ShardView> {
     })
 }
 
-fn view_to(view: ShardView) -> proto::ShardView {
+pub(super) fn view_to(view: ShardView) -> proto::ShardView {
     let replica = |replica: ReplicaView| proto::ReplicaView {
         node: replica.node.to_string(),
         status: replica.status.encode(),

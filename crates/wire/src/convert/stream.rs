@@ -245,6 +245,11 @@ impl TryFrom<proto::NodeDown> for NodeDown {
                 directive_seq: DirectiveSeq(directive_seq),
             },
             Message::SessionGone(proto::SessionGone {}) => Self::SessionGone,
+            Message::ReplicaDirective(_) => {
+                return Err(ApiError::invalid(
+                    "a directive about a shard needs `SessionDown`",
+                ));
+            }
             Message::Directive(message) => Self::Directive(directive(message)?),
             Message::Standing(message) => Self::Standing {
                 directive_seq: DirectiveSeq(message.directive_seq),
@@ -290,6 +295,7 @@ impl From<NodeDown> for proto::NodeDown {
                 ttl_ms_min_safe,
                 contract: contract.0,
                 cluster_id: cluster.0,
+                drift_ppm: None,
             }),
             NodeDown::KeptAlive {
                 seq,
@@ -308,6 +314,7 @@ impl From<NodeDown> for proto::NodeDown {
             } => Message::Standing(proto::Standing {
                 directive_seq: directive_seq.0,
                 tenures: tenures.into_iter().map(standing_to).collect(),
+                replicas: Vec::new(),
             }),
             NodeDown::RequestDone {
                 request_seq,

@@ -647,6 +647,436 @@ impl NodeAdmission {
         }
     }
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Slots {
+    #[prost(uint32, tag = "1")]
+    pub from: u32,
+    #[prost(uint32, tag = "2")]
+    pub to: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ShardSpec {
+    #[prost(uint32, tag = "1")]
+    pub replicas: u32,
+    #[prost(string, tag = "2")]
+    pub spread: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "3")]
+    pub loads_max: u32,
+    #[prost(uint64, tag = "4")]
+    pub away_max_ms: u64,
+    #[prost(message, optional, tag = "5")]
+    pub group: ::core::option::Option<GroupSpec>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ShardOrder {
+    #[prost(oneof = "shard_order::Order", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    pub order: ::core::option::Option<shard_order::Order>,
+}
+/// Nested message and enum types in `ShardOrder`.
+pub mod shard_order {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Order {
+        #[prost(message, tag = "1")]
+        Move(super::MoveReplica),
+        #[prost(string, tag = "2")]
+        Rebalance(::prost::alloc::string::String),
+        #[prost(string, tag = "3")]
+        Drain(::prost::alloc::string::String),
+        #[prost(string, tag = "4")]
+        Fill(::prost::alloc::string::String),
+        #[prost(string, tag = "5")]
+        Split(::prost::alloc::string::String),
+        #[prost(string, tag = "6")]
+        Merge(::prost::alloc::string::String),
+        #[prost(string, tag = "7")]
+        Delete(::prost::alloc::string::String),
+        #[prost(message, tag = "8")]
+        Change(super::ChangeShards),
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChangeShards {
+    #[prost(string, tag = "1")]
+    pub set: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub spec: ::core::option::Option<ShardSpec>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MoveReplica {
+    #[prost(string, tag = "1")]
+    pub shard: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub from: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub to: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HostedShard {
+    #[prost(string, tag = "1")]
+    pub shard: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub slots: ::core::option::Option<Slots>,
+    #[prost(string, repeated, tag = "3")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, tag = "4")]
+    pub split_from: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub merges_into: ::prost::alloc::string::String,
+    #[prost(bool, tag = "6")]
+    pub is_new: bool,
+    #[prost(uint64, tag = "7")]
+    pub created: u64,
+    #[prost(bool, tag = "8")]
+    pub loads: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShardMove {
+    #[prost(string, tag = "1")]
+    pub shard: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub from: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub to: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplicaView {
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(enumeration = "ReplicaStatus", tag = "2")]
+    pub status: i32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ShardView {
+    #[prost(string, tag = "1")]
+    pub shard: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub slots: ::core::option::Option<Slots>,
+    #[prost(uint32, tag = "3")]
+    pub load: u32,
+    #[prost(message, repeated, tag = "4")]
+    pub replicas: ::prost::alloc::vec::Vec<ReplicaView>,
+    #[prost(string, tag = "5")]
+    pub waits_for: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ShardSetView {
+    #[prost(string, tag = "1")]
+    pub set: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub spec: ::core::option::Option<ShardSpec>,
+    #[prost(uint32, tag = "3")]
+    pub shards: u32,
+    #[prost(uint32, tag = "4")]
+    pub moving: u32,
+    #[prost(uint32, tag = "5")]
+    pub unled: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ShardHostView {
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(map = "string, string", tag = "2")]
+    pub labels: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    #[prost(uint32, tag = "3")]
+    pub weight: u32,
+    #[prost(uint32, tag = "4")]
+    pub replicas: u32,
+    #[prost(uint32, tag = "5")]
+    pub leads: u32,
+    #[prost(uint64, tag = "6")]
+    pub load: u64,
+    #[prost(bool, tag = "7")]
+    pub is_away: bool,
+    #[prost(bool, tag = "8")]
+    pub is_drained: bool,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ReplicaStatus {
+    Unspecified = 0,
+    Leads = 1,
+    Ready = 2,
+    Loading = 3,
+    Planned = 4,
+    Leaving = 5,
+    Away = 6,
+}
+impl ReplicaStatus {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "REPLICA_STATUS_UNSPECIFIED",
+            Self::Leads => "REPLICA_STATUS_LEADS",
+            Self::Ready => "REPLICA_STATUS_READY",
+            Self::Loading => "REPLICA_STATUS_LOADING",
+            Self::Planned => "REPLICA_STATUS_PLANNED",
+            Self::Leaving => "REPLICA_STATUS_LEAVING",
+            Self::Away => "REPLICA_STATUS_AWAY",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "REPLICA_STATUS_UNSPECIFIED" => Some(Self::Unspecified),
+            "REPLICA_STATUS_LEADS" => Some(Self::Leads),
+            "REPLICA_STATUS_READY" => Some(Self::Ready),
+            "REPLICA_STATUS_LOADING" => Some(Self::Loading),
+            "REPLICA_STATUS_PLANNED" => Some(Self::Planned),
+            "REPLICA_STATUS_LEAVING" => Some(Self::Leaving),
+            "REPLICA_STATUS_AWAY" => Some(Self::Away),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShardKey {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(fixed64, tag = "2")]
+    pub id: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DataPosition {
+    #[prost(uint64, tag = "1")]
+    pub token: u64,
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetMember {
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(fixed64, tag = "2")]
+    pub data: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReplicaSet {
+    #[prost(message, repeated, tag = "1")]
+    pub members: ::prost::alloc::vec::Vec<SetMember>,
+    #[prost(uint32, tag = "2")]
+    pub acks: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GiveSlots {
+    #[prost(message, optional, tag = "1")]
+    pub slots: ::core::option::Option<Slots>,
+    #[prost(message, optional, tag = "2")]
+    pub to: ::core::option::Option<ShardKey>,
+    #[prost(uint64, tag = "3")]
+    pub token: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShardLeader {
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub token: u64,
+    #[prost(string, repeated, tag = "3")]
+    pub endpoints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Assignment {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<ShardKey>,
+    #[prost(message, optional, tag = "2")]
+    pub slots: ::core::option::Option<Slots>,
+    #[prost(uint64, tag = "3")]
+    pub epoch: u64,
+    #[prost(uint64, tag = "4")]
+    pub version: u64,
+    #[prost(message, optional, tag = "5")]
+    pub set: ::core::option::Option<ReplicaSet>,
+    #[prost(message, optional, tag = "8")]
+    pub leader: ::core::option::Option<ShardLeader>,
+    #[prost(bool, tag = "9")]
+    pub is_forming: bool,
+    #[prost(enumeration = "ReplicaRole", tag = "10")]
+    pub role: i32,
+    #[prost(fixed64, optional, tag = "11")]
+    pub standing: ::core::option::Option<u64>,
+    #[prost(oneof = "assignment::Change", tags = "6, 7")]
+    pub change: ::core::option::Option<assignment::Change>,
+}
+/// Nested message and enum types in `Assignment`.
+pub mod assignment {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Change {
+        #[prost(message, tag = "6")]
+        Members(super::ReplicaSet),
+        #[prost(message, tag = "7")]
+        Give(super::GiveSlots),
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReplicaOrder {
+    #[prost(oneof = "replica_order::Kind", tags = "1, 2")]
+    pub kind: ::core::option::Option<replica_order::Kind>,
+}
+/// Nested message and enum types in `ReplicaOrder`.
+pub mod replica_order {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        Host(super::Assignment),
+        #[prost(message, tag = "2")]
+        Delete(super::ShardKey),
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReplicaDirective {
+    #[prost(uint64, tag = "1")]
+    pub seq: u64,
+    #[prost(message, optional, tag = "2")]
+    pub order: ::core::option::Option<ReplicaOrder>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReplicaReport {
+    #[prost(oneof = "replica_report::Kind", tags = "1, 2, 3, 4, 5")]
+    pub kind: ::core::option::Option<replica_report::Kind>,
+}
+/// Nested message and enum types in `ReplicaReport`.
+pub mod replica_report {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        Stand(super::StandReport),
+        #[prost(message, tag = "2")]
+        Progress(super::ProgressReport),
+        #[prost(message, tag = "3")]
+        Answer(super::AnswerReport),
+        #[prost(message, tag = "4")]
+        Confirm(super::ConfirmReport),
+        #[prost(message, tag = "5")]
+        Deleted(super::ShardKey),
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StandReport {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<ShardKey>,
+    #[prost(fixed64, tag = "2")]
+    pub data: u64,
+    #[prost(sint32, tag = "3")]
+    pub priority: i32,
+    #[prost(message, optional, tag = "4")]
+    pub configuration: ::core::option::Option<ProposedConfiguration>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProgressReport {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<ShardKey>,
+    #[prost(fixed64, tag = "2")]
+    pub data: u64,
+    #[prost(bool, tag = "3")]
+    pub is_loaded: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AnswerReport {
+    #[prost(message, optional, tag = "1")]
+    pub tenure: ::core::option::Option<TenureId>,
+    #[prost(message, optional, tag = "2")]
+    pub position: ::core::option::Option<DataPosition>,
+    #[prost(fixed64, tag = "3")]
+    pub data: u64,
+    #[prost(uint64, tag = "4")]
+    pub confirmed: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfirmReport {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<ShardKey>,
+    #[prost(uint64, tag = "2")]
+    pub version: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RouteReplica {
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "2")]
+    pub endpoints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Route {
+    #[prost(string, tag = "1")]
+    pub shard: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub slots: ::core::option::Option<Slots>,
+    #[prost(uint64, tag = "3")]
+    pub epoch: u64,
+    #[prost(message, optional, tag = "4")]
+    pub leader: ::core::option::Option<ShardLeader>,
+    #[prost(message, repeated, tag = "5")]
+    pub replicas: ::prost::alloc::vec::Vec<RouteReplica>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RouteUpdate {
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub routes: ::prost::alloc::vec::Vec<Route>,
+    #[prost(bool, tag = "3")]
+    pub is_last: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BlockedGroup {
+    #[prost(string, tag = "1")]
+    pub group: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub reason: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub survivor: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "4")]
+    pub position: ::core::option::Option<DataPosition>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetHealth {
+    #[prost(string, tag = "1")]
+    pub set: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "2")]
+    pub leaderless: u32,
+    #[prost(uint32, tag = "3")]
+    pub under_replicated: u32,
+    #[prost(uint32, tag = "4")]
+    pub stuck: u32,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ReplicaRole {
+    Unspecified = 0,
+    Waiting = 1,
+    Loading = 2,
+    Following = 3,
+}
+impl ReplicaRole {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "REPLICA_ROLE_UNSPECIFIED",
+            Self::Waiting => "REPLICA_ROLE_WAITING",
+            Self::Loading => "REPLICA_ROLE_LOADING",
+            Self::Following => "REPLICA_ROLE_FOLLOWING",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "REPLICA_ROLE_UNSPECIFIED" => Some(Self::Unspecified),
+            "REPLICA_ROLE_WAITING" => Some(Self::Waiting),
+            "REPLICA_ROLE_LOADING" => Some(Self::Loading),
+            "REPLICA_ROLE_FOLLOWING" => Some(Self::Following),
+            _ => None,
+        }
+    }
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NodeUp {
     #[prost(oneof = "node_up::Message", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
@@ -762,7 +1192,7 @@ pub struct Close {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NodeDown {
-    #[prost(oneof = "node_down::Message", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "node_down::Message", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub message: ::core::option::Option<node_down::Message>,
 }
 /// Nested message and enum types in `NodeDown`.
@@ -785,6 +1215,8 @@ pub mod node_down {
         RequestUnknown(super::RequestUnknown),
         #[prost(message, tag = "8")]
         Refused(super::Refused),
+        #[prost(message, tag = "9")]
+        ReplicaDirective(::prost::alloc::boxed::Box<super::ReplicaDirective>),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -799,6 +1231,8 @@ pub struct Opened {
     pub contract: u32,
     #[prost(uint64, tag = "5")]
     pub cluster_id: u64,
+    #[prost(uint32, optional, tag = "6")]
+    pub drift_ppm: ::core::option::Option<u32>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeptAlive {
@@ -817,6 +1251,8 @@ pub struct Standing {
     pub directive_seq: u64,
     #[prost(message, repeated, tag = "2")]
     pub tenures: ::prost::alloc::vec::Vec<StandingTenure>,
+    #[prost(message, repeated, tag = "3")]
+    pub replicas: ::prost::alloc::vec::Vec<ReplicaOrder>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RequestDone {
@@ -1066,193 +1502,6 @@ impl StepStatus {
             "STEP_STATUS_FAILED" => Some(Self::Failed),
             "STEP_STATUS_UNDONE" => Some(Self::Undone),
             "STEP_STATUS_SKIPPED" => Some(Self::Skipped),
-            _ => None,
-        }
-    }
-}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Slots {
-    #[prost(uint32, tag = "1")]
-    pub from: u32,
-    #[prost(uint32, tag = "2")]
-    pub to: u32,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ShardSpec {
-    #[prost(uint32, tag = "1")]
-    pub replicas: u32,
-    #[prost(string, tag = "2")]
-    pub spread: ::prost::alloc::string::String,
-    #[prost(uint32, tag = "3")]
-    pub loads_max: u32,
-    #[prost(uint64, tag = "4")]
-    pub away_max_ms: u64,
-    #[prost(message, optional, tag = "5")]
-    pub group: ::core::option::Option<GroupSpec>,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ShardOrder {
-    #[prost(oneof = "shard_order::Order", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
-    pub order: ::core::option::Option<shard_order::Order>,
-}
-/// Nested message and enum types in `ShardOrder`.
-pub mod shard_order {
-    #[derive(Clone, PartialEq, ::prost::Oneof)]
-    pub enum Order {
-        #[prost(message, tag = "1")]
-        Move(super::MoveReplica),
-        #[prost(string, tag = "2")]
-        Rebalance(::prost::alloc::string::String),
-        #[prost(string, tag = "3")]
-        Drain(::prost::alloc::string::String),
-        #[prost(string, tag = "4")]
-        Fill(::prost::alloc::string::String),
-        #[prost(string, tag = "5")]
-        Split(::prost::alloc::string::String),
-        #[prost(string, tag = "6")]
-        Merge(::prost::alloc::string::String),
-        #[prost(string, tag = "7")]
-        Delete(::prost::alloc::string::String),
-        #[prost(message, tag = "8")]
-        Change(super::ChangeShards),
-    }
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ChangeShards {
-    #[prost(string, tag = "1")]
-    pub set: ::prost::alloc::string::String,
-    #[prost(message, optional, tag = "2")]
-    pub spec: ::core::option::Option<ShardSpec>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct MoveReplica {
-    #[prost(string, tag = "1")]
-    pub shard: ::prost::alloc::string::String,
-    #[prost(string, tag = "2")]
-    pub from: ::prost::alloc::string::String,
-    #[prost(string, tag = "3")]
-    pub to: ::prost::alloc::string::String,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct HostedShard {
-    #[prost(string, tag = "1")]
-    pub shard: ::prost::alloc::string::String,
-    #[prost(message, optional, tag = "2")]
-    pub slots: ::core::option::Option<Slots>,
-    #[prost(string, repeated, tag = "3")]
-    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    #[prost(string, tag = "4")]
-    pub split_from: ::prost::alloc::string::String,
-    #[prost(string, tag = "5")]
-    pub merges_into: ::prost::alloc::string::String,
-    #[prost(bool, tag = "6")]
-    pub is_new: bool,
-    #[prost(uint64, tag = "7")]
-    pub created: u64,
-    #[prost(bool, tag = "8")]
-    pub loads: bool,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ShardMove {
-    #[prost(string, tag = "1")]
-    pub shard: ::prost::alloc::string::String,
-    #[prost(string, tag = "2")]
-    pub from: ::prost::alloc::string::String,
-    #[prost(string, tag = "3")]
-    pub to: ::prost::alloc::string::String,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ReplicaView {
-    #[prost(string, tag = "1")]
-    pub node: ::prost::alloc::string::String,
-    #[prost(enumeration = "ReplicaStatus", tag = "2")]
-    pub status: i32,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ShardView {
-    #[prost(string, tag = "1")]
-    pub shard: ::prost::alloc::string::String,
-    #[prost(message, optional, tag = "2")]
-    pub slots: ::core::option::Option<Slots>,
-    #[prost(uint32, tag = "3")]
-    pub load: u32,
-    #[prost(message, repeated, tag = "4")]
-    pub replicas: ::prost::alloc::vec::Vec<ReplicaView>,
-    #[prost(string, tag = "5")]
-    pub waits_for: ::prost::alloc::string::String,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ShardSetView {
-    #[prost(string, tag = "1")]
-    pub set: ::prost::alloc::string::String,
-    #[prost(message, optional, tag = "2")]
-    pub spec: ::core::option::Option<ShardSpec>,
-    #[prost(uint32, tag = "3")]
-    pub shards: u32,
-    #[prost(uint32, tag = "4")]
-    pub moving: u32,
-    #[prost(uint32, tag = "5")]
-    pub unled: u32,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ShardHostView {
-    #[prost(string, tag = "1")]
-    pub node: ::prost::alloc::string::String,
-    #[prost(map = "string, string", tag = "2")]
-    pub labels: ::std::collections::HashMap<
-        ::prost::alloc::string::String,
-        ::prost::alloc::string::String,
-    >,
-    #[prost(uint32, tag = "3")]
-    pub weight: u32,
-    #[prost(uint32, tag = "4")]
-    pub replicas: u32,
-    #[prost(uint32, tag = "5")]
-    pub leads: u32,
-    #[prost(uint64, tag = "6")]
-    pub load: u64,
-    #[prost(bool, tag = "7")]
-    pub is_away: bool,
-    #[prost(bool, tag = "8")]
-    pub is_drained: bool,
-}
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum ReplicaStatus {
-    Unspecified = 0,
-    Leads = 1,
-    Ready = 2,
-    Loading = 3,
-    Planned = 4,
-    Leaving = 5,
-    Away = 6,
-}
-impl ReplicaStatus {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "REPLICA_STATUS_UNSPECIFIED",
-            Self::Leads => "REPLICA_STATUS_LEADS",
-            Self::Ready => "REPLICA_STATUS_READY",
-            Self::Loading => "REPLICA_STATUS_LOADING",
-            Self::Planned => "REPLICA_STATUS_PLANNED",
-            Self::Leaving => "REPLICA_STATUS_LEAVING",
-            Self::Away => "REPLICA_STATUS_AWAY",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "REPLICA_STATUS_UNSPECIFIED" => Some(Self::Unspecified),
-            "REPLICA_STATUS_LEADS" => Some(Self::Leads),
-            "REPLICA_STATUS_READY" => Some(Self::Ready),
-            "REPLICA_STATUS_LOADING" => Some(Self::Loading),
-            "REPLICA_STATUS_PLANNED" => Some(Self::Planned),
-            "REPLICA_STATUS_LEAVING" => Some(Self::Leaving),
-            "REPLICA_STATUS_AWAY" => Some(Self::Away),
             _ => None,
         }
     }
@@ -2305,6 +2554,86 @@ pub struct FinishMergeRequest {
     #[prost(string, tag = "3")]
     pub shard: ::prost::alloc::string::String,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct HostReplicasRequest {
+    #[prost(message, optional, tag = "1")]
+    pub session: ::core::option::Option<SessionKey>,
+    #[prost(string, tag = "2")]
+    pub set: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "3")]
+    pub stored: ::prost::alloc::vec::Vec<ShardKey>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReportReplicasRequest {
+    #[prost(message, optional, tag = "1")]
+    pub session: ::core::option::Option<SessionKey>,
+    #[prost(message, repeated, tag = "2")]
+    pub reports: ::prost::alloc::vec::Vec<ReplicaReport>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReportReplicasReply {
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub refused: ::prost::alloc::vec::Vec<ItemRefusal>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WatchRoutesRequest {
+    #[prost(string, tag = "1")]
+    pub set: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub min_revision: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PageShardsRequest {
+    #[prost(message, optional, tag = "1")]
+    pub freshness: ::core::option::Option<Freshness>,
+    #[prost(string, tag = "2")]
+    pub set: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "3")]
+    pub from_slot: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PageShardsReply {
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub shards: ::prost::alloc::vec::Vec<ShardView>,
+    #[prost(uint32, optional, tag = "3")]
+    pub next_slot: ::core::option::Option<u32>,
+    #[prost(message, repeated, tag = "4")]
+    pub health: ::prost::alloc::vec::Vec<SetHealth>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListBlockedRequest {
+    #[prost(message, optional, tag = "1")]
+    pub freshness: ::core::option::Option<Freshness>,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListBlockedReply {
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub groups: ::prost::alloc::vec::Vec<BlockedGroup>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AcceptLossRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "3")]
+    pub seen: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReleaseNameRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+}
 /// Generated client implementations.
 pub mod quorate_client {
     #![allow(
@@ -3300,6 +3629,173 @@ pub mod quorate_client {
                 .insert(GrpcMethod::new("quorate.v1.Quorate", "FinishMerge"));
             self.inner.unary(req, path, codec).await
         }
+        /// Offers a session's node as a host that keeps the rules in replica.proto. It is refused while
+        /// nodes host the set by `HostShards`, and that call is refused afterwards, except to report loads.
+        pub async fn host_replicas(
+            &mut self,
+            request: impl tonic::IntoRequest<super::HostReplicasRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/HostReplicas",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "HostReplicas"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// A node's reports about its copies. Repeating them is harmless, so they have no request id.
+        pub async fn report_replicas(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReportReplicasRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ReportReplicasReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ReportReplicas",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ReportReplicas"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// The slots, leaders and replicas of a set's shards, and then each change.
+        pub async fn watch_routes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WatchRoutesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::RouteUpdate>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/WatchRoutes",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "WatchRoutes"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// A page of a set's shards, or the health of all sets.
+        pub async fn page_shards(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PageShardsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PageShardsReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/PageShards",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "PageShards"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// The groups that stay without a leader for lack of data, and what `AcceptLoss` would do.
+        pub async fn list_blocked(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListBlockedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListBlockedReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ListBlocked",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ListBlocked"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Elects a leader in blocked groups, although it may lack acknowledged writes. `moves` counts them.
+        pub async fn accept_loss(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AcceptLossRequest>,
+        ) -> std::result::Result<tonic::Response<super::RebalanceReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/AcceptLoss",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "AcceptLoss"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Frees the name of a node and of its agent for their next user.
+        pub async fn release_name(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReleaseNameRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ReleaseName",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ReleaseName"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -3553,6 +4049,57 @@ pub mod quorate_server {
         async fn finish_merge(
             &self,
             request: tonic::Request<super::FinishMergeRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// Offers a session's node as a host that keeps the rules in replica.proto. It is refused while
+        /// nodes host the set by `HostShards`, and that call is refused afterwards, except to report loads.
+        async fn host_replicas(
+            &self,
+            request: tonic::Request<super::HostReplicasRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// A node's reports about its copies. Repeating them is harmless, so they have no request id.
+        async fn report_replicas(
+            &self,
+            request: tonic::Request<super::ReportReplicasRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ReportReplicasReply>,
+            tonic::Status,
+        >;
+        /// Server streaming response type for the WatchRoutes method.
+        type WatchRoutesStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::RouteUpdate, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// The slots, leaders and replicas of a set's shards, and then each change.
+        async fn watch_routes(
+            &self,
+            request: tonic::Request<super::WatchRoutesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::WatchRoutesStream>,
+            tonic::Status,
+        >;
+        /// A page of a set's shards, or the health of all sets.
+        async fn page_shards(
+            &self,
+            request: tonic::Request<super::PageShardsRequest>,
+        ) -> std::result::Result<tonic::Response<super::PageShardsReply>, tonic::Status>;
+        /// The groups that stay without a leader for lack of data, and what `AcceptLoss` would do.
+        async fn list_blocked(
+            &self,
+            request: tonic::Request<super::ListBlockedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListBlockedReply>,
+            tonic::Status,
+        >;
+        /// Elects a leader in blocked groups, although it may lack acknowledged writes. `moves` counts them.
+        async fn accept_loss(
+            &self,
+            request: tonic::Request<super::AcceptLossRequest>,
+        ) -> std::result::Result<tonic::Response<super::RebalanceReply>, tonic::Status>;
+        /// Frees the name of a node and of its agent for their next user.
+        async fn release_name(
+            &self,
+            request: tonic::Request<super::ReleaseNameRequest>,
         ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
     }
     #[derive(Debug)]
@@ -5355,6 +5902,322 @@ pub mod quorate_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FinishMergeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/HostReplicas" => {
+                    #[allow(non_camel_case_types)]
+                    struct HostReplicasSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::HostReplicasRequest>
+                    for HostReplicasSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::HostReplicasRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::host_replicas(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = HostReplicasSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ReportReplicas" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReportReplicasSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ReportReplicasRequest>
+                    for ReportReplicasSvc<T> {
+                        type Response = super::ReportReplicasReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReportReplicasRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::report_replicas(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReportReplicasSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/WatchRoutes" => {
+                    #[allow(non_camel_case_types)]
+                    struct WatchRoutesSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::ServerStreamingService<super::WatchRoutesRequest>
+                    for WatchRoutesSvc<T> {
+                        type Response = super::RouteUpdate;
+                        type ResponseStream = T::WatchRoutesStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::WatchRoutesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::watch_routes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = WatchRoutesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/PageShards" => {
+                    #[allow(non_camel_case_types)]
+                    struct PageShardsSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::PageShardsRequest>
+                    for PageShardsSvc<T> {
+                        type Response = super::PageShardsReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PageShardsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::page_shards(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PageShardsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ListBlocked" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListBlockedSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ListBlockedRequest>
+                    for ListBlockedSvc<T> {
+                        type Response = super::ListBlockedReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListBlockedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::list_blocked(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListBlockedSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/AcceptLoss" => {
+                    #[allow(non_camel_case_types)]
+                    struct AcceptLossSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::AcceptLossRequest>
+                    for AcceptLossSvc<T> {
+                        type Response = super::RebalanceReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AcceptLossRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::accept_loss(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AcceptLossSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ReleaseName" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReleaseNameSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ReleaseNameRequest>
+                    for ReleaseNameSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReleaseNameRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::release_name(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReleaseNameSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -209,6 +209,8 @@ impl TransferArgs {
                     moved: Some(moved), ..
                 } = watching.next().await?
                     && moved.group == name
+                    // A poll gives the group back to its leader while the others lack its data.
+                    && (self.force || moved.from.as_ref() != Some(&moved.to))
                 {
                     return anyhow::Ok(moved);
                 }

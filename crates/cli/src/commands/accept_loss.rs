@@ -1,0 +1,76 @@
+//! `quorate accept-loss`: elects a leader although nodes with newer data may be missing.
+
+use quorate_client::api::BlockedList;
+
+use crate::context::{Context, group_name};
+use crate::exit::{Code, Failure};
+use crate::output::{self, Format, Table, or_dash};
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct AcceptLossArgs {
+    /// A group, or a set of shards.
+    name: String,
+    /// Accept the loss. Without this flag, only show what may be lost.
+    #[arg(short, long)]
+    yes: bool,
+    /// Only for groups that have not changed since this revision, which the preview printed.
+    #[arg(long, value_name = "REVISION", requires = "yes")]
+    seen: Option<u64>,
+}
+
+impl AcceptLossArgs {
+    pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        let (name, client) = (group_name(&self.name)?, context.client()?);
+        let blocked = client.blocked_groups(&name).await?;
+        if !self.yes {
+            return self.preview(context, &blocked);
+        }
+        if blocked.groups.is_empty() {
+            let message = format!("no group of `{name}` is blocked for lack of data");
+            return Err(Failure::new(Code::Conflict, message)
+                .with_hint("`quorate why GROUP` explains who leads, or why nobody does")
+                .into());
+        }
+        if context.format() != Format::Json {
+            output::table(&table(&blocked))?;
+        }
+        let seen = self.seen.map_or(blocked.revision, quorate_client::Revision);
+        let done = client.accept_loss(&name, seen).await?;
+        let said = format!(
+            "{} of {} blocked groups have a leader as of revision {}",
+            done.moves,
+            blocked.groups.len(),
+            done.revision
+        );
+        if context.format() != Format::Json {
+            eprintln!("note: shards wait for lost nodes until you run `quorate shards drain NODE`");
+        }
+        context.done(&done, &said)
+    }
+
+    fn preview(&self, context: &Context, blocked: &BlockedList) -> anyhow::Result<u8> {
+        if context.format() == Format::Json {
+            output::json(blocked)?;
+        } else if blocked.groups.is_empty() {
+            output::line("no group is blocked for lack of data")?;
+        } else {
+            output::table(&table(blocked))?;
+            output::line(format!(
+                "\nWrites after these positions would be lost, even if their nodes return. If those \
+                 nodes are gone for\ngood, and stopped, run this command again with `--yes --seen {}`.",
+                blocked.revision
+            ))?;
+        }
+        Ok(0)
+    }
+}
+
+fn table(blocked: &BlockedList) -> Table {
+    let mut table = Table::new(&["GROUP", "WOULD LEAD", "AT POSITION", "BLOCKED BECAUSE"]);
+    for it in &blocked.groups {
+        let position = it.survivor.as_ref().map(|_| it.position);
+        let (survivor, position) = (or_dash(it.survivor.as_ref()), or_dash(position));
+        table.row([it.group.to_string(), survivor, position, it.reason.clone()]);
+    }
+    table
+}

@@ -1,0 +1,116 @@
+//! `quorate contend --position-command`: asks a command how new this node's data is.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use quorate_client::{
+    DataPosition, FencingToken, Leadership, PollAnswer, Position, ReplicaReport, Session,
+    SessionEvent,
+};
+
+/// How long the command may take.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Answers polls and preparations. Without a command the position is 0.
+#[derive(Clone)]
+pub(super) struct Positions {
+    pub(super) command: Option<String>,
+    pub(super) session: Session,
+}
+
+impl Positions {
+    /// Answers in a task of its own, so that a slow command delays no deadline.
+    pub(super) fn answer(&self, event: &SessionEvent) {
+        let (leadership, is_poll) = match event {
+            SessionEvent::Poll { leadership, .. } => (leadership.clone(), true),
+            SessionEvent::Elected { leadership, .. } | SessionEvent::CatchUp { leadership } => {
+                (leadership.clone(), false)
+            }
+            _ => return,
+        };
+        let this = self.clone();
+        tokio::spawn(async move {
+            // Without an answer this node does not count, and the next round asks again.
+            if let Err(error) = this.report(&leadership, is_poll).await {
+                eprintln!(
+                    "note: no position for group `{}`: {error:#}",
+                    leadership.group()
+                );
+            }
+        });
+    }
+
+    async fn report(&self, leadership: &Leadership, is_poll: bool) -> anyhow::Result<()> {
+        let position = match &self.command {
+            Some(command) => run(command, leadership).await?,
+            None => DataPosition::default(),
+        };
+        match (is_poll, position.token) {
+            (false, _) => drop(leadership.ready(Position(position.offset))),
+            (true, FencingToken::ZERO) => drop(leadership.polled(Position(position.offset))),
+            (true, _) => {
+                let (tenure, answer) = (leadership.tenure().clone(), PollAnswer::at(position));
+                let report = ReplicaReport::Answer { tenure, answer };
+                self.session.report_replicas(&[report]).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn run(command: &str, leadership: &Leadership) -> anyhow::Result<DataPosition> {
+    let output = tokio::process::Command::new("/bin/sh")
+        .args(["-c", command])
+        .env("QUORATE_GROUP", leadership.group().as_str())
+        .env(
+            "QUORATE_FENCING_TOKEN",
+            leadership.fencing_token().to_string(),
+        )
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()
+        .context("start --position-command")?
+        .wait_with_output();
+    let output = tokio::time::timeout(TIMEOUT, output).await;
+    let output = output.with_context(|| format!("--position-command took over {TIMEOUT:?}"))??;
+    ensure!(
+        output.status.success(),
+        "--position-command failed ({})",
+        output.status
+    );
+    parse(&String::from_utf8_lossy(&output.stdout))
+}
+
+fn parse(text: &str) -> anyhow::Result<DataPosition> {
+    let words = text.trim_start_matches('\u{feff}').split_whitespace();
+    let (token, offset) = match words
+        .map(str::parse)
+        .collect::<Result<Vec<u64>, _>>()
+        .as_deref()
+    {
+        Ok([offset]) => (0, *offset),
+        Ok([token, offset]) => (*token, *offset),
+        _ => bail!(
+            "--position-command printed {text:.80?}; expected OFFSET or TOKEN OFFSET, in digits"
+        ),
+    };
+    let token = FencingToken(token);
+    Ok(DataPosition { token, offset })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_position_is_one_or_two_numbers() {
+        let parsed = |text| parse(text).ok().map(|it| (it.token.0, it.offset));
+        assert_eq!(parsed("\u{feff}42\r\n"), Some((0, 42)));
+        assert_eq!(parsed(" 7\t42\n"), Some((7, 42)));
+        for wrong in ["", "-1", "1 2 3", "0x10", "1.5"] {
+            assert_eq!(parsed(wrong), None, "{wrong:?}");
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Owners of names (docs/access.md#names-have-owners). Votes, shards and steps go to a node by its
+//! name, so while access control is on, only the first user of a name may use it again.
+
+use imbl::{OrdMap, OrdSet};
+use quorate_record::Subject;
+use quorate_text::Message;
+use quorate_types::{Action, ClusterTime, FeatureLevel, NodeName, Principal};
+use serde::{Deserialize, Serialize};
+
+use super::permissions::Needs;
+use super::{ANONYMOUS, AccessStore};
+use crate::command::{Envelope, Subcommand};
+use crate::context::Context;
+use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::reply::{Outcome, Rejection};
+use crate::state::State;
+
+/// A name that nobody used for this long is free again, so that random names do not pile up.
+const UNUSED_MS: u64 = 30 * 24 * 3_600_000;
+
+/// A node and its agent may be different users, so each has a name of its own.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Name {
+    Node(NodeName),
+    Agent(NodeName),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Owner {
+    user: Principal,
+    used_at: ClusterTime,
+}
+
+/// # Invariants
+/// - `by_age` has each name once, with its `used_at`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Owners {
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
+    by_name: OrdMap<Name, Owner>,
+    #[serde(skip)]
+    by_age: OrdSet<(ClusterTime, Name)>,
+}
+
+impl Owners {
+    fn set(&mut self, name: Name, user: Principal, used_at: ClusterTime) {
+        self.remove(&name);
+        self.by_age.insert((used_at, name.clone()));
+        self.by_name.insert(name, Owner { user, used_at });
+    }
+
+    fn remove(&mut self, name: &Name) -> Option<Principal> {
+        let owner = self.by_name.remove(name)?;
+        self.by_age.remove(&(owner.used_at, name.clone()));
+        Some(owner.user)
+    }
+}
+
+impl AccessStore {
+    /// What level 3 adds to a snapshot.
+    pub(crate) fn level3_part(&self) -> &Owners {
+        &self.owners
+    }
+
+    pub(crate) fn load_level3_part(&mut self, mut owners: Owners) {
+        let ages = owners.by_name.iter();
+        owners.by_age = ages.map(|(name, it)| (it.used_at, name.clone())).collect();
+        self.owners = owners;
+    }
+}
+
+/// A command about names. Positions are encoded: add variants at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum NameCommand {
+    /// Frees the name of a node and of its agent for their next user.
+    Release {
+        /// The name.
+        node: NodeName,
+    },
+}
+
+impl Subcommand for NameCommand {
+    fn feature_level(&self) -> FeatureLevel {
+        FEATURE_LEVEL_OF_PLANNERS
+    }
+
+    fn needs(&self) -> Needs<'_> {
+        Needs::Right(Action::ChangeAccess, "")
+    }
+
+    fn audit(&self) -> Option<(Message, Vec<Subject>)> {
+        let Self::Release { node } = self;
+        let subjects = vec![Subject::Node(node.clone())];
+        Some((Message::ReleaseName { node: node.clone() }, subjects))
+    }
+
+    fn size_bytes(&self) -> usize {
+        let Self::Release { node } = self;
+        node.as_str().len()
+    }
+
+    fn effort(&self, _: &State) -> usize {
+        1
+    }
+
+    fn apply(&self, state: &mut State, cx: &mut Context<'_>, _: &Envelope) -> Outcome {
+        let Self::Release { node } = self;
+        let names = [Name::Node(node.clone()), Name::Agent(node.clone())];
+        let owners = names.map(|name| state.access.owners.remove(&name));
+        if owners.iter().all(Option::is_none) {
+            return Err(Rejection::UnknownNode { node: node.clone() });
+        }
+        cx.changed = true;
+        State::done()
+    }
+}
+
+impl State {
+    /// Refuses a name that belongs to another user.
+    pub(crate) fn check_owner(&self, name: &Name, user: &Principal) -> Result<(), Rejection> {
+        let owner = self.access.owners.by_name.get(name);
+        match owner.filter(|it| self.access.is_on && it.user != *user) {
+            None => Ok(()),
+            Some(owner) => {
+                let (Name::Node(node) | Name::Agent(node)) = name;
+                Err(Rejection::NameOwned {
+                    node: node.clone(),
+                    owner: owner.user.clone(),
+                })
+            }
+        }
+    }
+
+    /// A user begins to use a name, and owns it from here on.
+    pub(crate) fn claim_name(&mut self, name: Name, user: &Principal) {
+        if !self.access.is_on || !self.has_planners() || user.as_str() == ANONYMOUS {
+            return;
+        }
+        let now = self.cluster_time;
+        self.access.owners.set(name, user.clone(), now);
+        // Two for each new name, so that the table shrinks.
+        for _ in 0..2 {
+            let oldest = self.access.owners.by_age.get_min();
+            let Some((_, name)) = oldest.filter(|(at, _)| at.plus_ms(UNUSED_MS) <= now) else {
+                return;
+            };
+            let name = name.clone();
+            match self.is_in_use(&name) {
+                true => self.renew_name(name),
+                false => drop(self.access.owners.remove(&name)),
+            }
+        }
+    }
+
+    /// Restarts the time after which an unused name is free.
+    pub(crate) fn renew_name(&mut self, name: Name) {
+        if let Some(user) = self.access.owners.remove(&name) {
+            self.access.owners.set(name, user, self.cluster_time);
+        }
+    }
+
+    /// Gives the names in use to their users, when access control or level 3 comes into force.
+    pub(crate) fn claim_live_names(&mut self) {
+        let nodes = self.nodes().filter_map(|node| {
+            let name = Name::Node(node.spec.name.clone());
+            Some((name, node.session?))
+        });
+        let agents = self.agents();
+        let agents = agents.map(|(name, agent)| (Name::Agent(name.clone()), agent.session));
+        let users = nodes
+            .chain(agents)
+            .filter_map(|(name, session)| Some((name, self.session(session)?.principal.clone())));
+        for (name, user) in users.collect::<Vec<_>>() {
+            self.claim_name(name, &user);
+        }
+    }
+
+    fn is_in_use(&self, name: &Name) -> bool {
+        match name {
+            Name::Node(node) => self.node(node).is_some() || self.is_shard_host(node),
+            Name::Agent(node) => self.agents().any(|(name, _)| name == node),
+        }
+    }
+}

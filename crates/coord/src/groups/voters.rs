@@ -1,0 +1,136 @@
+//! What polls remember from feature level 3 on: whose data counted while a group was led, and the
+//! parts of an answer that a tenure has no field for.
+//!
+//! Shards know their replicas (`shards/sets.rs`). For other groups the voters are inferred from who
+//! contended, since released nodes say nothing else.
+
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use quorate_types::{ClusterTime, NodeName, PollAnswer, Revision, SessionId};
+use serde::{Deserialize, Serialize};
+
+use super::{GroupId, GroupStore};
+use crate::state::State;
+
+/// A node that left this long before a tenure ended is no longer waited for.
+const VOTER_AWAY_MS: u64 = 600_000;
+
+/// A node that contended while the group was led.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Voter {
+    node: NodeName,
+    seen_at: ClusterTime,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct PollMemory {
+    voters: Vec<Voter>,
+    /// The full answers to the current poll.
+    pub(super) answers: Vec<(SessionId, PollAnswer)>,
+    /// The successor of a handover that ends in a poll.
+    pub(super) heir: Option<NodeName>,
+    /// When a leader's tenure last ended, or a contender left a poll.
+    pub(super) changed: Revision,
+    /// Whether a poll ever had an answer above 0.
+    pub(super) has_seen_data: bool,
+    /// When the last voter whose place a newcomer took was seen.
+    displaced_at: Option<ClusterTime>,
+}
+
+impl PollMemory {
+    /// The nodes that may have the last leader's writes.
+    pub(super) fn voters(&self) -> Vec<NodeName> {
+        let end = self.voters.iter().map(|voter| voter.seen_at).max();
+        let is_recent = |voter: &&Voter| Some(voter.seen_at.plus_ms(VOTER_AWAY_MS)) >= end;
+        let recent = self.voters.iter().filter(is_recent);
+        recent.map(|voter| voter.node.clone()).collect()
+    }
+
+    /// Whether a node that may have the last leader's writes is missing from the voters.
+    pub(super) fn has_displaced_voter(&self) -> bool {
+        let end = self.voters.iter().map(|voter| voter.seen_at).max();
+        self.displaced_at
+            .is_some_and(|at| Some(at.plus_ms(VOTER_AWAY_MS)) >= end)
+    }
+
+    /// A newcomer takes the place of the node that left first, so changing names add no voters.
+    fn note_contenders(&mut self, nodes: Vec<NodeName>, now: ClusterTime) {
+        for voter in self.voters.iter_mut().filter(|it| nodes.contains(&it.node)) {
+            voter.seen_at = now;
+        }
+        for node in nodes {
+            if self.voters.iter().any(|voter| voter.node == node) {
+                continue;
+            }
+            let voter = Voter { node, seen_at: now };
+            let departed = self.voters.iter_mut().filter(|it| it.seen_at < now);
+            match departed.min_by_key(|it| it.seen_at) {
+                Some(place) => {
+                    self.displaced_at = self.displaced_at.max(Some(place.seen_at));
+                    *place = voter;
+                }
+                None => self.voters.push(voter),
+            }
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PollMemories(
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")] OrdMap<GroupId, Arc<PollMemory>>,
+);
+
+impl GroupStore {
+    /// What level 3 adds to a snapshot.
+    pub(crate) fn level3_part(&self) -> PollMemories {
+        self.polls.clone()
+    }
+
+    pub(crate) fn load_level3_part(&mut self, polls: PollMemories) {
+        self.polls = polls;
+    }
+}
+
+impl State {
+    pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {
+        self.groups.polls.0.get(&id).map(Arc::as_ref)
+    }
+
+    pub(super) fn poll_memory_mut(&mut self, id: GroupId) -> &mut PollMemory {
+        Arc::make_mut(self.groups.polls.0.entry(id).or_default())
+    }
+
+    pub(super) fn forget_polls(&mut self, id: GroupId) {
+        if self.groups.polls.0.contains_key(&id) {
+            self.groups.polls.0.remove(&id);
+        }
+    }
+
+    /// Records the contenders of a led group. Call it before one leaves, and before the tenure ends.
+    pub(super) fn note_voters(&mut self, id: GroupId) {
+        let group = self.by_id(id);
+        let tenure = group.tenure.as_ref();
+        let is_led = tenure.is_some_and(|it| it.activated_at.is_some());
+        if !self.has_planners() || !is_led || !self.is_polled(group) {
+            return;
+        }
+        let sessions = group.contenders.keys();
+        let nodes = sessions.filter_map(|session| self.session(*session)?.node.clone());
+        let nodes = nodes.filter(|_| !self.is_shard(id)).collect();
+        let (now, revision) = (self.cluster_time, self.revision_next());
+        let memory = self.poll_memory_mut(id);
+        memory.note_contenders(nodes, now);
+        memory.changed = revision;
+    }
+
+    /// Records the contenders of each group that a session is about to leave.
+    pub(crate) fn note_voters_of(&mut self, session: SessionId) {
+        let seat = self.groups.derived.seats.get(&session);
+        if let Some(seat) = seat.filter(|_| self.has_planners()) {
+            for id in seat.contending.clone().iter() {
+                self.note_voters(id);
+            }
+        }
+    }
+}

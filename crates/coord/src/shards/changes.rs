@@ -1,0 +1,348 @@
+//! Changes of replica sets and of slots. The planner proposes one at a time, and it takes effect only
+//! when the shard's leader confirms it (docs/replica-sets.md#changing-a-replica-set).
+
+use quorate_types::{
+    Cause, ClusterTime, FencingToken, GroupName, Member, NodeName, Phase, ReplicaSet, Revision,
+    SessionId, SetChange, Slots, TransferMode,
+};
+use serde::{Deserialize, Serialize};
+
+use super::ReplicaPhase;
+use super::health::STUCK_MS;
+use super::requests::Trigger;
+use super::sets::acks_of;
+use crate::context::Context;
+use crate::groups::GroupId;
+use crate::state::State;
+
+/// What the planner may propose about a replica set. Positions are encoded: add variants at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SetStep {
+    /// Makes a node's loaded copy a member, in place of the one that it lost.
+    Add(NodeName),
+    /// Takes a surplus replica out of the set.
+    Remove(NodeName),
+    /// Adopts the number of acknowledgements from the spec.
+    Acks,
+    /// Moves the leadership from a surplus replica to this member.
+    HandOver(NodeName),
+    /// Gives slots to this shard: the new half of a split, or the target of a merge.
+    Give(GroupName),
+    /// Withdraws the change that waits for the leader.
+    Cancel,
+    /// Calls off the split that made this shard, which then ends.
+    CancelSplit,
+}
+
+impl State {
+    /// Takes a step if its preconditions hold, and says whether they did.
+    pub(super) fn step_set(&mut self, cx: &mut Context<'_>, id: GroupId, step: &SetStep) -> bool {
+        let Some(membership) = self.membership_of(id) else {
+            return false;
+        };
+        let is_free = membership.change.is_none() && self.by_id(id).phase.is_believed();
+        let change = match step {
+            SetStep::Cancel => return self.drop_change(cx, id),
+            SetStep::CancelSplit => return self.cancel_split(cx, id),
+            _ if !is_free => None,
+            SetStep::HandOver(to) => return self.hand_over(cx, id, to),
+            SetStep::Add(node) => self.with_member(id, node),
+            SetStep::Remove(node) => self.without_member(id, node),
+            SetStep::Acks => {
+                let next = self.next_set(id, membership.set.members.clone());
+                let fits = next != membership.set && !self.lacks_copies(id, &next);
+                fits.then_some(SetChange::Members(next))
+            }
+            SetStep::Give(to) => self.begin_giving(cx, id, to),
+        };
+        let Some(change) = change else {
+            return false;
+        };
+        let (version, now) = (self.revision_next(), self.cluster_time);
+        self.edit_membership(cx, id, |membership| {
+            membership.change = Some((change, now));
+            membership.version = version;
+        });
+        true
+    }
+
+    pub(super) fn leader_of(&self, id: GroupId) -> Option<&NodeName> {
+        let group = self.by_id(id);
+        let tenure = group.tenure.as_ref().filter(|_| group.phase.is_believed());
+        tenure?.node.as_ref()
+    }
+
+    /// `acks` follows the spec only once the set has its size, or writes would wait for copies that
+    /// do not exist yet.
+    fn next_set(&self, id: GroupId, members: Vec<Member>) -> ReplicaSet {
+        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
+        let current = self.membership_of(id).map_or(0, |it| it.set.acks);
+        let (wanted, size) = (acks_of(spec), spec.replicas as usize);
+        let is_due = match wanted > current {
+            true => members.len() >= size,
+            false => members.len() <= size,
+        };
+        ReplicaSet::new(members, if is_due { wanted } else { current })
+    }
+
+    fn members_except(&self, id: GroupId, node: &NodeName) -> Vec<Member> {
+        let members = self.membership_of(id).into_iter();
+        let members = members.flat_map(|it| &it.set.members);
+        members.filter(|it| it.node != *node).cloned().collect()
+    }
+
+    fn with_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
+        let phase = self.shards.shards[&id].replica_on(node)?.phase;
+        let copy = self.standing_copy(id, node).filter(|it| it.is_loaded)?;
+        let mut members = self.members_except(id, node);
+        members.push(Member {
+            node: node.clone(),
+            data: copy.data,
+        });
+        let fits =
+            matches!(phase, ReplicaPhase::Loading { .. }) && self.leader_of(id) != Some(node);
+        fits.then(|| self.change_to(id, members))?
+    }
+
+    fn without_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
+        let shard = &self.shards.shards[&id];
+        self.membership_of(id)?.set.member_on(node)?;
+        let next = self.next_set(id, self.members_except(id, node));
+        // A copy that is away or lost only raises the number of answers that a poll needs.
+        let is_dead_weight =
+            !self.stands_as_member(id, node) && next.members.len() > next.acks as usize;
+        let fits = shard.replica_on(node)?.phase == ReplicaPhase::Surplus
+            && self.leader_of(id) != Some(node)
+            && (is_dead_weight || self.has_enough_without(id, shard, node));
+        fits.then(|| self.change_to(id, next.members))?
+    }
+
+    fn hand_over(&mut self, cx: &mut Context<'_>, id: GroupId, to: &NodeName) -> bool {
+        let (shard, group) = (&self.shards.shards[&id], self.by_id(id));
+        let leader = self.leader_of(id).and_then(|node| shard.replica_on(node));
+        let fits = group.phase == Phase::Active
+            && group.pending.is_none()
+            && leader.is_some_and(|it| !it.is_wanted() && it.node != *to);
+        let name = group.key.name.clone();
+        fits && (self.transfer(cx, &name, Some(to), TransferMode::Handover)).is_ok()
+    }
+
+    fn begin_giving(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        to: &GroupName,
+    ) -> Option<SetChange> {
+        let (other, receiver) = self.find_shard(to).ok()?;
+        let (giver, key) = (&self.shards.shards[&id], self.shard_key(other)?);
+        if self.shards.sets[&giver.set].is_restored {
+            // The nodes may have finished this after the snapshot, and written more since.
+            return None;
+        }
+        let (slots, token) = if giver.merges_into.as_ref() == Some(to) {
+            let is_united = self.leader_of(other) == self.leader_of(id)
+                && giver.is_hosted()
+                && receiver.is_hosted();
+            (
+                is_united.then_some(giver.slots)?,
+                self.by_id(other).token_last,
+            )
+        } else if receiver.split_from.as_ref() == Some(&self.by_id(id).key.name) {
+            let (slots, set) = (receiver.slots, self.first_set_of_half(id, other)?);
+            self.edit_membership(cx, other, |membership| membership.set = set);
+            // Each attempt has a token of its own, below those of the new shard's tenures.
+            (slots, FencingToken(self.revision_next().0))
+        } else {
+            return None;
+        };
+        Some(SetChange::Give {
+            slots,
+            to: key,
+            token,
+        })
+    }
+
+    /// The copies of a new half that stand, if the parent's leader can fill enough of them.
+    fn first_set_of_half(&self, parent: GroupId, half: GroupId) -> Option<ReplicaSet> {
+        let members = self.shards.shards[&half].replicas.iter().filter_map(|it| {
+            let data = self.standing_copy(half, &it.node)?.data;
+            let node = it.node.clone();
+            Some(Member { node, data })
+        });
+        let set = ReplicaSet::new(members.collect(), self.membership_of(parent)?.set.acks);
+        set.member_on(self.leader_of(parent)?)?;
+        (set.members.len() > set.acks as usize).then_some(set)
+    }
+
+    /// Whether too few of a set's copies are there to acknowledge a write.
+    fn lacks_copies(&self, id: GroupId, set: &ReplicaSet) -> bool {
+        let stands = |it: &&Member| {
+            let copy = self.standing_copy(id, &it.node);
+            copy.is_some_and(|copy| copy.data == it.data)
+        };
+        set.members.iter().filter(stands).count() < set.members.len().min(set.acks as usize + 1)
+    }
+
+    /// The change to these members, if the leader can confirm it. Copies that are lost for good are
+    /// left out too if they stand in its way.
+    fn change_to(&self, id: GroupId, members: Vec<Member>) -> Option<SetChange> {
+        let is_lost = |member: &Member| match self.standing_copy(id, &member.node) {
+            Some(copy) => copy.data != member.data,
+            None => {
+                let replica = self.shards.shards[&id].replica_on(&member.node);
+                replica.is_none_or(|it| !it.is_wanted())
+            }
+        };
+        let kept = members.iter().filter(|it| !is_lost(it)).cloned().collect();
+        let mut sets = [members, kept].into_iter().map(|it| self.next_set(id, it));
+        let next = sets.find(|it| !self.lacks_copies(id, it));
+        next.map(SetChange::Members)
+    }
+
+    /// Whether the leader cannot confirm the change as things stand.
+    pub(super) fn is_change_hopeless(&self, id: GroupId) -> bool {
+        match self.membership_of(id).and_then(|it| it.change.as_ref()) {
+            Some((SetChange::Members(next), _)) => self.lacks_copies(id, next),
+            Some((SetChange::Give { to, token, .. }, _)) => {
+                self.receiver(&to.name, *token).is_none_or(|other| {
+                    let set = self.membership_of(other).map(|it| &it.set);
+                    set.is_none_or(|set| self.lacks_copies(other, set))
+                })
+            }
+            _ => false,
+        }
+    }
+
+    /// Starts the time that a shard has for a split or a merge.
+    pub(super) fn note_resharding(&mut self, cx: &mut Context<'_>, giver: GroupId) {
+        if self.has_replica_set(giver) {
+            let now = self.cluster_time;
+            self.edit_membership(cx, giver, |it| it.progressed_at = now);
+        }
+    }
+
+    /// When a shard's split or merge is called off: after as long as a node may be away.
+    pub(super) fn giving_deadline(&self, id: GroupId) -> Option<ClusterTime> {
+        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
+        let since = self.membership_of(id)?.progressed_at;
+        Some(since.plus_ms(spec.away_max_ms.max(STUCK_MS)))
+    }
+
+    /// Whether a shard's split or merge is overdue, or a restore has made its outcome unknown.
+    pub(super) fn is_giving_over(&self, id: GroupId) -> bool {
+        let is_restored = self.shards.sets[&self.shards.shards[&id].set].is_restored;
+        self.giving_deadline(id)
+            .is_some_and(|at| is_restored || at <= self.cluster_time)
+    }
+
+    /// The shard that takes slots, while it is still filled under this token.
+    fn receiver(&self, name: &GroupName, token: FencingToken) -> Option<GroupId> {
+        let (id, shard) = self.find_shard(name).ok()?;
+        let group = self.by_id(id);
+        let is_led = group.phase.is_believed() && group.token_last == token;
+        (shard.split_from.is_some() || is_led).then_some(id)
+    }
+
+    /// Withdraws the pending change. A confirmation that is on its way then names an old version.
+    pub(super) fn drop_change(&mut self, cx: &mut Context<'_>, id: GroupId) -> bool {
+        let Some((change, _)) = self.membership_of(id).and_then(|it| it.change.clone()) else {
+            return false;
+        };
+        let version = self.revision_next();
+        self.edit_membership(cx, id, |membership| {
+            membership.change = None;
+            membership.version = version;
+        });
+        if let SetChange::Give { to, .. } = change
+            && let Ok((other, receiver)) = self.find_shard(&to.name)
+            && receiver.split_from.is_some()
+        {
+            self.edit_membership(cx, other, |half| half.set = ReplicaSet::default());
+        }
+        true
+    }
+
+    /// A shard got a leader or lost it. A change ends with the tenure that was to confirm it.
+    pub(crate) fn on_leader_changed(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        if self.has_replica_set(id) {
+            self.drop_change(cx, id);
+            cx.reassigned.insert(id);
+        }
+    }
+
+    pub(super) fn cancel_split(&mut self, cx: &mut Context<'_>, half: GroupId) -> bool {
+        let shard = &self.shards.shards[&half];
+        let Some(parent) = shard.split_from.as_ref().and_then(|it| self.group_id(it)) else {
+            return false;
+        };
+        let set = shard.set.clone();
+        self.drop_change(cx, parent);
+        self.end_shard(cx, half);
+        self.request_placement(cx, &set, Trigger::Hosts);
+        true
+    }
+
+    /// Makes the change that the leader has prepared. A stale confirmation does nothing.
+    pub(super) fn confirm_change(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        session: SessionId,
+        version: Revision,
+    ) {
+        let current = self.membership_of(id).filter(|it| it.version == version);
+        let change = current.and_then(|it| it.change.clone());
+        match change.filter(|_| self.by_id(id).holder() == Some(session)) {
+            Some((SetChange::Members(next), _)) => {
+                self.drop_change(cx, id);
+                self.edit_membership(cx, id, |membership| membership.set = next);
+                self.align_phases(cx, id);
+                // A successor may have become possible, or impossible.
+                cx.dirty.insert(id);
+                self.rebalance_leaders();
+            }
+            Some((SetChange::Give { slots, to, token }, _)) => {
+                if let Some(other) = self.receiver(&to.name, token) {
+                    self.finish_giving(cx, id, other, slots);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn finish_giving(
+        &mut self,
+        cx: &mut Context<'_>,
+        giver: GroupId,
+        taker: GroupId,
+        slots: Slots,
+    ) {
+        let epoch = |id| self.membership_of(id).map_or(0, |it| it.epoch);
+        let (epoch, version) = (epoch(giver).max(epoch(taker)) + 1, self.revision_next());
+        let set = self.shards.shards[&giver].set.clone();
+        let is_split = self.shards.shards[&taker].split_from.is_some();
+        self.edit_membership(cx, taker, |membership| membership.epoch = epoch);
+        if is_split {
+            let leader = self.leader_of(giver).cloned();
+            self.edit_shard(cx, taker, |half| half.split_from = None);
+            self.edit_membership(cx, taker, |half| {
+                half.last_winner = leader.and_then(|it| half.set.member_on(&it).cloned());
+                half.version = version;
+            });
+            self.align_phases(cx, taker);
+            cx.dirty.insert(taker);
+            self.drop_change(cx, giver);
+            self.edit_membership(cx, giver, |membership| membership.epoch = epoch);
+            self.edit_shard(cx, giver, |shard| {
+                shard.slots.to = slots.from;
+                shard.load = (shard.load / 2).max(1);
+            });
+        } else {
+            self.end_shard(cx, giver);
+            // The slots' new owner needs a token above that of their old one.
+            self.stop_tenure(cx, taker, Cause::Ordered);
+            self.edit_shard(cx, taker, |shard| shard.slots.to = slots.to);
+        }
+        self.request_placement(cx, &set, Trigger::Hosts);
+    }
+}

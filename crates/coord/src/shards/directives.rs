@@ -1,0 +1,224 @@
+//! Tells nodes what they host and what they delete. A deletion is always a committed order that names
+//! the copy; nothing is ever deleted because an entry is missing.
+
+use std::sync::Arc;
+
+use quorate_types::{
+    Assignment, GroupName, NodeName, ReplicaDirective, ReplicaRole, SessionId, SetChange, ShardKey,
+    ShardLeader,
+};
+
+use super::{REPLICAS_MAX, Replica, ReplicaPhase, Shard, ShardStore};
+use crate::context::Context;
+use crate::event::Event;
+use crate::groups::GroupId;
+use crate::state::State;
+
+impl ShardStore {
+    /// Forgets a host, which keeps the files that it was still to delete.
+    pub(super) fn forget_host(&mut self, node: &NodeName) {
+        self.hosts.remove(node);
+        let orders = self.replica_sets.deletions.clone();
+        for order in orders.keys().filter(|(of, _)| of == node) {
+            self.replica_sets.deletions.remove(order);
+        }
+    }
+}
+
+impl State {
+    /// Whether a node's session hosts a set by `HostReplicas`.
+    pub(super) fn gets_directives(&self, node: &NodeName, set: &GroupName) -> bool {
+        let sets = self.shards.replica_sets.hosting.get(node);
+        sets.is_some_and(|sets| sets.contains(set))
+    }
+
+    fn direct_node(&mut self, cx: &mut Context<'_>, node: &NodeName, directive: ReplicaDirective) {
+        let session = self.node(node).and_then(|it| it.session);
+        if let Some((session, seq)) = session.and_then(|it| self.next_directive(it)) {
+            cx.emit(Event::ReplicaDirective {
+                session,
+                seq,
+                directive: Arc::new(directive),
+            });
+        }
+    }
+
+    /// Begins a session's directives about a set with all that is in force.
+    pub(super) fn start_directives(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: &NodeName,
+        set: &GroupName,
+    ) {
+        let hosting = self.sets_mut().hosting.entry(node.clone()).or_default();
+        hosting.push(set.clone());
+        cx.changed = true;
+        for directive in self.directives_in_force(node, std::slice::from_ref(set)) {
+            self.direct_node(cx, node, directive);
+        }
+    }
+
+    /// A session's assignments and open deletions, for the start of its stream.
+    #[must_use]
+    pub fn replica_standing(&self, session: SessionId) -> Vec<ReplicaDirective> {
+        let node = self.session(session).and_then(|it| it.node.as_ref());
+        let hosting = node.and_then(|it| self.shards.replica_sets.hosting.get_key_value(it));
+        hosting.map_or_else(Vec::new, |(node, sets)| {
+            self.directives_in_force(node, sets)
+        })
+    }
+
+    fn directives_in_force(&self, node: &NodeName, sets: &[GroupName]) -> Vec<ReplicaDirective> {
+        let orders = self.shards.replica_sets.deletions.iter();
+        let deletions = orders
+            .filter(|((of, _), set)| of == node && sets.contains(set))
+            .map(|((_, shard), _)| ReplicaDirective::Delete(shard.clone()));
+        let shards = self.shards.shards.iter();
+        let assignments = shards
+            .filter(|(_, shard)| sets.contains(&shard.set))
+            .filter_map(|(id, shard)| self.assignment(*id, shard.replica_on(node)?));
+        deletions.chain(assignments).collect()
+    }
+
+    /// Sends each changed shard to its nodes, once for each revision.
+    pub(crate) fn send_assignments(&mut self, cx: &mut Context<'_>) {
+        while let Some(id) = cx.reassigned.pop_first() {
+            let Some(shard) = self.shards.shards.get(&id).cloned() else {
+                continue;
+            };
+            for replica in &shard.replicas {
+                if self.gets_directives(&replica.node, &shard.set)
+                    && let Some(directive) = self.assignment(id, replica)
+                {
+                    self.direct_node(cx, &replica.node, directive);
+                }
+            }
+        }
+    }
+
+    fn assignment(&self, id: GroupId, replica: &Replica) -> Option<ReplicaDirective> {
+        let (shard, membership) = (&self.shards.shards[&id], self.membership_of(id)?);
+        let copy = self.standing_copy(id, &replica.node);
+        let mut assignment = Assignment::new(self.shard_key(id)?, shard.slots);
+        assignment.epoch = membership.epoch;
+        assignment.version = membership.version;
+        assignment.set = membership.set.clone();
+        assignment.change = membership.change.as_ref().map(|(it, _)| it.clone());
+        assignment.is_forming = shard.split_from.is_some();
+        assignment.leader = match &shard.split_from {
+            Some(parent) => self.filler(parent),
+            None => self.shard_leader(id),
+        };
+        assignment.standing = copy.map(|it| it.data);
+        assignment.role = match replica.phase {
+            _ if assignment.is_forming => ReplicaRole::Following,
+            ReplicaPhase::Loading { .. } if !copy.is_some_and(|it| it.is_loaded) => {
+                ReplicaRole::Loading
+            }
+            ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => ReplicaRole::Following,
+            _ if self.stands_as_member(id, &replica.node) => ReplicaRole::Following,
+            _ => ReplicaRole::Waiting,
+        };
+        Some(ReplicaDirective::Host(Box::new(assignment)))
+    }
+
+    pub(super) fn shard_leader(&self, id: GroupId) -> Option<ShardLeader> {
+        let (node, tenure) = (self.leader_of(id)?, self.by_id(id).tenure.as_ref()?);
+        let endpoints = tenure.configuration.endpoints.clone();
+        Some(ShardLeader::new(node.clone(), tenure.token, endpoints))
+    }
+
+    /// The leader of a splitting shard, with the token under which it fills the new half.
+    fn filler(&self, parent: &GroupName) -> Option<ShardLeader> {
+        let id = self.group_id(parent)?;
+        let Some((SetChange::Give { token, .. }, _)) = &self.membership_of(id)?.change else {
+            return None;
+        };
+        let mut leader = self.shard_leader(id)?;
+        leader.token = *token;
+        Some(leader)
+    }
+
+    /// Makes the directives that follow from an edit of a shard.
+    pub(super) fn direct_changes(&mut self, cx: &mut Context<'_>, id: GroupId, before: &Shard) {
+        let (after, has_set) = (
+            Arc::clone(&self.shards.shards[&id]),
+            self.has_replica_set(id),
+        );
+        for replica in &before.replicas {
+            if after.replica_on(&replica.node).is_none() && (has_set || replica.is_told()) {
+                self.order_deletion(cx, id, &replica.node);
+            }
+        }
+        for replica in &after.replicas {
+            if before.replica_on(&replica.node).is_none() {
+                self.cancel_deletion(id, &replica.node);
+            }
+        }
+        if has_set {
+            cx.reassigned.insert(id);
+        }
+    }
+
+    /// Orders all nodes of a shard that ends to delete their copies.
+    pub(super) fn order_all_deletions(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let shard = Arc::clone(&self.shards.shards[&id]);
+        // The split may have finished after the snapshot: then these are the only copies.
+        let is_unknown = self.is_forming(id) && self.shards.sets[&shard.set].is_restored;
+        if let Some(key) = self.shard_key(id).filter(|_| !is_unknown) {
+            for replica in &shard.replicas {
+                self.send_deletion(cx, &replica.node, &shard.set, key.clone());
+            }
+        }
+    }
+
+    /// Orders a node to delete its copy of a shard.
+    fn order_deletion(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
+        let set = self.shards.shards[&id].set.clone();
+        let Some(key) = self.shard_key(id) else {
+            // Released nodes ask for it. The latest orders are kept; older ones leave a file behind.
+            let nodes = Arc::make_mut(&mut self.shards)
+                .removed
+                .entry(id)
+                .or_default();
+            if nodes.len() == REPLICAS_MAX as usize {
+                nodes.remove(0);
+            }
+            nodes.push(node.clone());
+            return;
+        };
+        self.edit_membership(cx, id, |it| {
+            it.standing.remove(node);
+        });
+        if let Some((session, _)) = self.standing_for(id, node) {
+            self.withdraw_one(cx, session, id);
+        }
+        self.send_deletion(cx, node, &set, key);
+    }
+
+    fn send_deletion(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: &NodeName,
+        set: &GroupName,
+        key: ShardKey,
+    ) {
+        if !self.shards.hosts.contains_key(node) {
+            return;
+        }
+        let deletions = &mut self.sets_mut().deletions;
+        deletions.insert((node.clone(), key.clone()), set.clone());
+        if self.gets_directives(node, set) {
+            self.direct_node(cx, node, ReplicaDirective::Delete(key));
+        }
+    }
+
+    /// Withdraws the order to delete a copy, because its node hosts the shard again.
+    fn cancel_deletion(&mut self, id: GroupId, node: &NodeName) {
+        if let Some(key) = self.shard_key(id) {
+            self.sets_mut().deletions.remove(&(node.clone(), key));
+        } else if let Some(nodes) = Arc::make_mut(&mut self.shards).removed.get_mut(&id) {
+            nodes.retain(|it| it != node);
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Which shards need an operator, and where clients find each shard.
+
+use quorate_types::{ClusterTime, GroupName, Revision, Route};
+
+use super::{Replica, ReplicaPhase, Shard};
+use crate::groups::GroupId;
+use crate::state::State;
+
+/// A copy that reports no progress for this long, or a change that waits as long, is stuck.
+pub(super) const STUCK_MS: u64 = 60_000;
+
+/// How many shards are in trouble. One shard may count several times.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ShardHealth {
+    /// Shards without a leader.
+    pub leaderless: u32,
+    /// Shards with fewer usable replicas than their set asks for.
+    pub under_replicated: u32,
+    /// Shards whose move makes no progress.
+    pub stuck: u32,
+}
+
+impl State {
+    /// The health of each set, by the estimated cluster time `now`.
+    pub fn shard_health(
+        &self,
+        now: ClusterTime,
+    ) -> impl Iterator<Item = (&GroupName, ShardHealth)> {
+        let sets = self.shards.sets.keys();
+        let mut sets: std::collections::BTreeMap<_, _> =
+            sets.map(|name| (name, ShardHealth::default())).collect();
+        for (id, shard) in &self.shards.shards {
+            let health = sets.get_mut(&shard.set).expect("a shard's set exists");
+            health.stuck += u32::from(self.is_stuck(*id, shard, now));
+            if !self.is_forming(*id) {
+                let asked = self.shards.sets[&shard.set].spec.replicas as usize;
+                health.leaderless += u32::from(self.leader_of(*id).is_none());
+                health.under_replicated += u32::from(self.usable_replicas(*id, shard) < asked);
+            }
+        }
+        sets.into_iter()
+    }
+
+    /// Whether a shard is the new half of a split whose parent still serves its slots.
+    pub(super) fn is_forming(&self, id: GroupId) -> bool {
+        self.shards.shards[&id].split_from.is_some() && self.has_replica_set(id)
+    }
+
+    pub(super) fn usable_replicas(&self, id: GroupId, shard: &Shard) -> usize {
+        let is_usable = |it: &&Replica| it.has_data() && self.is_replica_ready(id, &it.node);
+        shard.replicas.iter().filter(is_usable).count()
+    }
+
+    /// When a loading replica counts as stuck. Released nodes report no progress, so they get as long
+    /// as a node may be away.
+    pub(super) fn stuck_at(&self, id: GroupId, replica: &Replica) -> Option<ClusterTime> {
+        let ReplicaPhase::Loading { since } = replica.phase else {
+            return None;
+        };
+        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
+        Some(since.plus_ms(match self.has_replica_set(id) {
+            true => STUCK_MS,
+            false => spec.away_max_ms.max(STUCK_MS),
+        }))
+    }
+
+    fn is_stuck(&self, id: GroupId, shard: &Shard, now: ClusterTime) -> bool {
+        let replicas = || shard.replicas.iter();
+        let is_stalled = |it: &Replica| self.stuck_at(id, it).is_some_and(|at| at <= now);
+        let change = self.membership_of(id).and_then(|it| it.change.as_ref());
+        let is_blocked = |it: &Replica| {
+            it.phase == ReplicaPhase::Surplus && !self.has_enough_without(id, shard, &it.node)
+        };
+        let parent = shard.split_from.as_ref().and_then(|it| self.group_id(it));
+        let giver = parent.or(shard.merges_into.as_ref().map(|_| id));
+        let giving = giver.and_then(|it| self.membership_of(it));
+        replicas().any(is_stalled)
+            || giving.is_some_and(|it| it.progressed_at.plus_ms(STUCK_MS) <= now)
+            || change.is_some_and(|(_, since)| since.plus_ms(STUCK_MS) <= now)
+            || replicas().all(Replica::has_data) && replicas().any(is_blocked)
+    }
+
+    /// The route of a shard that serves slots.
+    #[must_use]
+    pub fn route(&self, name: &GroupName) -> Option<Route> {
+        let (id, shard) = self.find_shard(name).ok()?;
+        if self.is_forming(id) {
+            return None;
+        }
+        let epoch = self.membership_of(id).map_or(0, |it| it.epoch);
+        let mut route = Route::new(name.clone(), shard.slots, epoch);
+        route.leader = self.shard_leader(id);
+        for replica in shard.replicas.iter().filter(|it| it.has_data()) {
+            if self.is_replica_ready(id, &replica.node)
+                && let Some((session, _)) = self.standing_for(id, &replica.node)
+                && let Some(contender) = self.by_id(id).contenders.get(&session.id)
+            {
+                let endpoints = contender.configuration.endpoints.clone();
+                route.replicas.push((replica.node.clone(), endpoints));
+            }
+        }
+        Some(route)
+    }
+
+    /// The shards of a set whose slots or replicas changed after a revision.
+    pub fn shards_changed_after<'a>(
+        &'a self,
+        set: &'a GroupName,
+        known: Revision,
+    ) -> impl Iterator<Item = &'a GroupName> {
+        let changed = self.shards.index.changed_after(known).into_iter();
+        let changed = changed.filter(move |id| self.shards.shards[id].set == *set);
+        changed.map(|id| &self.by_id(id).key.name)
+    }
+}

@@ -1,0 +1,223 @@
+//! What nodes say about their copies, in sets that have replica sets.
+
+use quorate_text::{Message, Quantity};
+use quorate_types::{
+    Action, ContenderSpec, DataId, GroupName, NodeName, Principal, ReplicaReport, SessionKey,
+    ShardKey, stable_hash,
+};
+
+use super::sets::Standing;
+use super::{Replica, ReplicaPhase, cannot};
+use crate::command::{Envelope, validate};
+use crate::context::Context;
+use crate::groups::GroupId;
+use crate::reply::{Outcome, Rejection, Reply};
+use crate::state::State;
+
+impl State {
+    fn node_of(&self, key: SessionKey) -> Result<NodeName, Rejection> {
+        let node = self.unrevoked(key)?.node.clone();
+        node.ok_or(Rejection::NotANode { session: key.id })
+    }
+
+    /// Offers a session's node as a host that gets its shards by directives.
+    pub(super) fn host_replicas(
+        &mut self,
+        cx: &mut Context<'_>,
+        envelope: &Envelope,
+        key: SessionKey,
+        set: &GroupName,
+        stored: &[ShardKey],
+    ) -> Outcome {
+        let shards = format!("{set}/");
+        self.allow(&envelope.principal, Action::Contend, Some(&shards))?;
+        let node = self.node_of(key)?;
+        if self.gets_directives(&node, set) && self.shards.sets.contains_key(set) {
+            return Self::done();
+        }
+        let is_first = !self.shards.replica_sets.seeds.contains_key(set);
+        if is_first {
+            self.check_no_released_hosts(set, &node)?;
+        }
+        self.offer_host(cx, key, set)?;
+        if is_first {
+            // Ids must differ between clusters that went through the same commands.
+            let entropy = [u128::from(envelope.wall.0), envelope.trace.0];
+            let bytes = entropy.into_iter().flat_map(u128::to_le_bytes);
+            self.introduce_sets(cx, set, stable_hash(bytes.chain(node.as_str().bytes())));
+        }
+        for shard in stored {
+            self.adopt_copy(cx, &node, set, shard);
+        }
+        self.start_directives(cx, &node, set);
+        Self::done()
+    }
+
+    /// The two kinds of node count acknowledgements differently, so they never share a set.
+    /// Only a host of a set may convert it, so that a stray node cannot lock out those with the data.
+    fn check_no_released_hosts(&self, set: &GroupName, caller: &NodeName) -> Result<(), Rejection> {
+        let hosts = || self.shard_hosts().filter(|(_, it)| it.sets.contains(set));
+        let is_host = hosts().any(|(node, _)| node == caller);
+        let other =
+            hosts().find(|(node, it)| *node != caller && (!is_host || it.away_since.is_none()));
+        if let Some((node, _)) = other {
+            let node = node.clone();
+            return Err(cannot(set, Message::HostedWithoutSets { node }));
+        }
+        let mut shards = self.shards().filter(|(_, it)| it.set == *set);
+        match shards.find(|(_, it)| it.split_from.is_some() || it.merges_into.is_some()) {
+            Some((name, _)) => Err(cannot(name, Message::ReshardingUnfinished)),
+            None => Ok(()),
+        }
+    }
+
+    fn introduce_sets(&mut self, cx: &mut Context<'_>, set: &GroupName, seed: u64) {
+        self.sets_mut().seeds.insert(set.clone(), seed);
+        for id in self.shards_of(set) {
+            self.found_membership(cx, id);
+            self.edit_shard(cx, id, |shard| {
+                for replica in shard.replicas.iter_mut().filter(|it| !it.is_wanted()) {
+                    replica.phase = ReplicaPhase::Surplus;
+                }
+            });
+        }
+    }
+
+    /// A copy that the shard does not list becomes a surplus replica. So it can be used again, and
+    /// is deleted only when enough others exist. Copies of unknown shards stay untouched.
+    fn adopt_copy(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: &NodeName,
+        set: &GroupName,
+        key: &ShardKey,
+    ) {
+        let Some(id) = self.find_by_key(key) else {
+            return;
+        };
+        let shard = &self.shards.shards[&id];
+        if shard.set == *set && shard.replica_on(node).is_none() && shard.split_from.is_none() {
+            let (node, phase) = (node.clone(), ReplicaPhase::Surplus);
+            self.edit_shard(cx, id, |shard| shard.replicas.push(Replica { node, phase }));
+        }
+    }
+
+    fn find_by_key(&self, key: &ShardKey) -> Option<GroupId> {
+        let id = self.group_id(&key.name)?;
+        (self.membership_of(id)?.id == key.id).then_some(id)
+    }
+
+    /// Applies reports. Those that are out of date do nothing: a newer directive is on its way.
+    pub(super) fn report_replicas(
+        &mut self,
+        cx: &mut Context<'_>,
+        caller: &Principal,
+        key: SessionKey,
+        reports: &[ReplicaReport],
+    ) -> Outcome {
+        let node = self.node_of(key)?;
+        validate::batch(Quantity::Reports, reports.len())?;
+        let mut refused = Vec::new();
+        for (at, report) in (0..).zip(reports) {
+            match report {
+                ReplicaReport::Stand { shard, data, spec } => {
+                    let stood = self.stand(cx, caller, (key, &node), shard, *data, spec);
+                    refused.extend(stood.err().map(|why| (at, why)));
+                }
+                ReplicaReport::Progress {
+                    shard,
+                    data,
+                    is_loaded,
+                } => self.note_progress(cx, &node, shard, *data, *is_loaded),
+                ReplicaReport::Answer { tenure, answer } => {
+                    self.answer_poll(cx, key, tenure, *answer);
+                }
+                ReplicaReport::Confirm { shard, version } => {
+                    if let Some(id) = self.find_by_key(shard) {
+                        self.confirm_change(cx, id, key.id, *version);
+                    }
+                }
+                ReplicaReport::Deleted { shard } => {
+                    let order = (node.clone(), shard.clone());
+                    cx.changed |= self.sets_mut().deletions.remove(&order).is_some();
+                }
+                _ => {}
+            }
+        }
+        Self::batch_outcome(refused)
+    }
+
+    fn stand(
+        &mut self,
+        cx: &mut Context<'_>,
+        caller: &Principal,
+        (key, node): (SessionKey, &NodeName),
+        shard: &ShardKey,
+        data: DataId,
+        spec: &ContenderSpec,
+    ) -> Result<(), Rejection> {
+        let is_hosted = |id: &GroupId| {
+            let shard = &self.shards.shards[id];
+            shard.replica_on(node).is_some() && self.gets_directives(node, &shard.set)
+        };
+        let Some(id) = self.find_by_key(shard).filter(is_hosted) else {
+            return Ok(());
+        };
+        let known = self.standing_copy(id, node).map(|it| it.data);
+        if known == Some(data) || known.is_some() && self.by_id(id).holder() == Some(key.id) {
+            return Ok(());
+        }
+        let standing = Standing {
+            session: key.id,
+            data,
+            is_loaded: false,
+        };
+        // First, because only a node with a copy may contend. A refused node must not be told anything
+        // new, or it would ask again for ever.
+        if self.membership_of(id).and_then(|it| it.standing.get(node)) != Some(&standing) {
+            self.edit_membership(cx, id, |it| {
+                it.standing.insert(node.clone(), standing);
+            });
+            self.align_phases(cx, id);
+            cx.dirty.insert(id);
+        }
+        match self.contend(cx, caller, key, &[(shard.name.clone(), spec.clone())])? {
+            Reply::Partly { refused, .. } => refused.into_iter().try_for_each(|(_, why)| Err(why)),
+            _ => {
+                cx.reassigned.insert(id);
+                Ok(())
+            }
+        }
+    }
+
+    fn note_progress(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: &NodeName,
+        shard: &ShardKey,
+        data: DataId,
+        is_loaded: bool,
+    ) {
+        let is_current = |id: &GroupId| {
+            let copy = self.standing_copy(*id, node);
+            copy.is_some_and(|it| it.data == data && !it.is_loaded)
+        };
+        let Some(id) = self.find_by_key(shard).filter(is_current) else {
+            return;
+        };
+        let now = self.cluster_time;
+        self.edit_shard(cx, id, |shard| {
+            for replica in shard.replicas.iter_mut().filter(|it| it.node == *node) {
+                if let ReplicaPhase::Loading { since } = &mut replica.phase {
+                    *since = now;
+                }
+            }
+        });
+        self.edit_membership(cx, id, |membership| {
+            membership.progressed_at = now;
+            if let Some(standing) = membership.standing.get_mut(node) {
+                standing.is_loaded = is_loaded;
+            }
+        });
+    }
+}

@@ -1,0 +1,122 @@
+//! Plans the changes of replica sets: which comes next, and when one is given up. Like `planner`, it
+//! runs outside apply.
+
+use quorate_types::{ClusterTime, NodeName};
+
+use super::ReplicaPhase;
+use super::actions::ShardAction;
+use super::changes::SetStep;
+use super::health::STUCK_MS;
+use super::planner::in_retiring_order;
+use crate::groups::GroupId;
+use crate::plan::Draft;
+use crate::state::State;
+
+/// When each loading replica is given to another node unless it makes progress: after as long as a
+/// node may be away, counted while there was a leader to copy from.
+pub(super) fn stalled_loads(
+    state: &State,
+    id: GroupId,
+) -> impl Iterator<Item = (&NodeName, ClusterTime)> {
+    let shard = &state.shards.shards[&id];
+    let tenure = state.by_id(id).tenure.as_ref();
+    let led_since = tenure.and_then(|it| it.activated_at);
+    let led_since = led_since.filter(|_| state.has_replica_set(id));
+    let timeout_ms = state.shards.sets[&shard.set].spec.away_max_ms.max(STUCK_MS);
+    shard.replicas.iter().filter_map(move |it| match it.phase {
+        ReplicaPhase::Loading { since } => {
+            Some((&it.node, since.max(led_since?).plus_ms(timeout_ms)))
+        }
+        _ => None,
+    })
+}
+
+/// Proposes the next step for a shard's replica set, if it has one.
+pub(super) fn plan_set(draft: &mut Draft<ShardAction>, state: &State, id: GroupId) {
+    if !state.has_replica_set(id) {
+        return;
+    }
+    let shard = &state.shards.shards[&id];
+    let name = || state.by_id(id).key.name.clone();
+    let parent = shard.split_from.as_ref().and_then(|it| state.group_id(it));
+    let giver = parent.or(shard.merges_into.as_ref().map(|_| id));
+    let deadline = giver.and_then(|it| state.giving_deadline(it));
+    if let Some(deadline) = deadline.filter(|at| *at > state.cluster_time) {
+        draft.wake_by(deadline);
+    }
+    if let Some(parent) = parent {
+        let spec = &state.shards.sets[&shard.set].spec;
+        let is_lost = |node| {
+            let host = state.shards.hosts.get(node);
+            host.is_none_or(|it| it.is_lost(spec, state.cluster_time))
+        };
+        if shard.wanted().any(is_lost) || state.is_giving_over(parent) {
+            propose(draft, state, id, SetStep::CancelSplit);
+        } else if !watch_change(draft, state, parent) {
+            propose(draft, state, parent, SetStep::Give(name()));
+        }
+    } else if shard.merges_into.is_some() && state.is_giving_over(id) {
+        draft.propose(ShardAction::CancelMerge { shard: name() });
+    } else if !watch_change(draft, state, id) {
+        let mut steps = next_steps(state, id).into_iter();
+        if !steps.any(|step| propose(draft, state, id, step)) {
+            hand_over(draft, state, id);
+        }
+    }
+}
+
+fn propose(draft: &mut Draft<ShardAction>, state: &State, id: GroupId, step: SetStep) -> bool {
+    let shard = state.by_id(id).key.name.clone();
+    draft.propose(ShardAction::Set { shard, step })
+}
+
+/// Withdraws a pending change that cannot succeed, or is overdue. Returns whether there was one.
+fn watch_change(draft: &mut Draft<ShardAction>, state: &State, id: GroupId) -> bool {
+    let Some((_, since)) = state.membership_of(id).and_then(|it| it.change.as_ref()) else {
+        return false;
+    };
+    let spec = &state.shards.sets[&state.shards.shards[&id].set].spec;
+    let deadline = since.plus_ms(spec.away_max_ms.max(STUCK_MS));
+    if state.is_change_hopeless(id) || deadline <= state.cluster_time {
+        propose(draft, state, id, SetStep::Cancel);
+    } else {
+        draft.wake_by(deadline);
+    }
+    true
+}
+
+/// The steps to try, in order. Removals come first, which keeps the set small.
+fn next_steps(state: &State, id: GroupId) -> Vec<SetStep> {
+    let shard = &state.shards.shards[&id];
+    let replicas = in_retiring_order(state, shard);
+    let surplus = replicas.iter().filter(|it| !it.is_wanted());
+    let loading = replicas.iter().filter(|it| !it.has_data());
+    let removals = surplus.map(|it| SetStep::Remove(it.node.clone()));
+    let additions = loading.map(|it| SetStep::Add(it.node.clone()));
+    let merge = shard.merges_into.clone().map(SetStep::Give);
+    let steps = removals.chain(additions).chain([SetStep::Acks]);
+    steps.chain(merge).collect()
+}
+
+/// Moves the leadership from a surplus replica to the member that leads least.
+fn hand_over(draft: &mut Draft<ShardAction>, state: &State, id: GroupId) {
+    let (shard, group) = (&state.shards.shards[&id], state.by_id(id));
+    let leader = state.leader_of(id).and_then(|it| shard.replica_on(it));
+    if !leader.is_some_and(|it| !it.is_wanted() && state.has_enough_without(id, shard, &it.node)) {
+        return;
+    }
+    // Also the pause after a handover that was declined.
+    if group.calm_until > state.cluster_time {
+        return draft.wake_by(group.calm_until);
+    }
+    let mut heirs: Vec<_> = shard.wanted().collect();
+    heirs.sort_by_key(|node| {
+        let load = draft.state.node(node).map(|it| it.load);
+        load.map(|it| it.weight + it.incoming_weight)
+    });
+    for heir in heirs {
+        if propose(draft, state, id, SetStep::HandOver(heir.clone())) {
+            return;
+        }
+    }
+}

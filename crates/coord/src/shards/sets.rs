@@ -1,0 +1,332 @@
+//! Replica sets: which copies of a shard count, and who votes in its polls (docs/replica-sets.md).
+//!
+//! A set of shards has them once a node hosts it by `HostReplicas`. `changes` alters them, `reports`
+//! takes the nodes' reports, and `directives` tells the nodes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+use quorate_types::{
+    ClusterTime, DataId, DataPosition, ElectionPolicy, FencingToken, GroupName, Member, NodeName,
+    PollAnswer, ReplicaSet, Revision, SessionId, SessionKey, SetChange, ShardId, ShardKey,
+    ShardSpec, stable_hash,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Replica, ReplicaPhase, Shard};
+use crate::context::Context;
+use crate::groups::GroupId;
+use crate::groups::group::{Group, HISTORY_MAX};
+use crate::groups::tally::Electorate;
+use crate::snapshot::bounded;
+use crate::state::State;
+
+/// The copy with which a session contends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Standing {
+    pub(super) session: SessionId,
+    pub(super) data: DataId,
+    /// Whether it has caught up with a leader, so that it may become a member.
+    pub(super) is_loaded: bool,
+}
+
+/// A shard's replica set, and what belongs to it.
+///
+/// # Invariants
+/// - Each member's node has a replica, so it is never told to delete its copy.
+/// - `change` is of the current tenure, and was proposed at `version`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Membership {
+    /// The shard's id.
+    pub id: ShardId,
+    /// Rises at a split or a merge.
+    pub epoch: u64,
+    /// The replica set in force.
+    pub set: ReplicaSet,
+    /// The revision of the last change to `set` or `change`.
+    pub version: Revision,
+    /// The change that waits for the leader, and since when.
+    pub change: Option<(SetChange, ClusterTime)>,
+    /// The last tenures' tokens, each with the position at which it began.
+    pub starts: Vec<(FencingToken, DataPosition)>,
+    /// When its last split or merge was ordered, or a copy last made progress.
+    pub(super) progressed_at: ClusterTime,
+    /// The winner of the last poll.
+    pub(super) last_winner: Option<Member>,
+    pub(super) standing: BTreeMap<NodeName, Standing>,
+    /// Whether a restore brought it back, and no poll has confirmed it since.
+    pub(super) is_restored: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SetStore {
+    /// The sets of shards that have replica sets, each with the seed of its shards' ids.
+    #[serde(deserialize_with = "bounded::map")]
+    pub(super) seeds: OrdMap<GroupName, u64>,
+    #[serde(deserialize_with = "bounded::map")]
+    pub(super) memberships: OrdMap<GroupId, Arc<Membership>>,
+    /// Shards whose `acks` differ from their set's spec.
+    #[serde(deserialize_with = "bounded::set")]
+    pub(super) outdated: OrdSet<GroupId>,
+    /// The sets that each node's live session gets directives about.
+    #[serde(deserialize_with = "bounded::map")]
+    pub(super) hosting: OrdMap<NodeName, Vec<GroupName>>,
+    /// Orders to delete that no report has answered, each with its shard's set.
+    #[serde(deserialize_with = "bounded::map")]
+    pub(super) deletions: OrdMap<(NodeName, ShardKey), GroupName>,
+}
+
+impl SetStore {
+    pub(super) fn check(&self, shards: &OrdMap<GroupId, Arc<Shard>>) -> Result<(), String> {
+        for (id, shard) in shards {
+            let membership = self.memberships.get(id);
+            let mut members = membership.iter().flat_map(|it| &it.set.members);
+            let is_right = membership.is_some() == self.seeds.contains_key(&shard.set)
+                && members.all(|member| shard.replica_on(&member.node).is_some());
+            if !is_right {
+                return Err(format!("shard {id:?} and its replica set differ"));
+            }
+        }
+        let is_filed = self.memberships.keys().all(|id| shards.contains_key(id))
+            && (self.outdated.iter()).all(|id| self.memberships.contains_key(id));
+        match is_filed {
+            true => Ok(()),
+            false => Err("a replica set has no shard".into()),
+        }
+    }
+
+    /// After a restore, nothing is known about what happened after the snapshot.
+    pub(super) fn restore(&mut self) {
+        self.hosting.clear();
+        self.deletions.clear();
+        for (id, mut membership) in self.memberships.clone() {
+            let restored = Arc::make_mut(&mut membership);
+            if restored.change.take().is_some() {
+                // Its leader may have confirmed it.
+                restored.version = Revision(restored.version.0.saturating_sub(1));
+            }
+            restored.last_winner = None;
+            restored.standing.clear();
+            restored.is_restored = true;
+            self.memberships.insert(id, membership);
+        }
+    }
+}
+
+/// How many replicas besides the leader have each acknowledged write: a majority in all, unless the
+/// policy names the number of answers.
+pub(super) fn acks_of(spec: &ShardSpec) -> u32 {
+    match spec.group.policy {
+        ElectionPolicy::Freshest {
+            answers_min: Some(answers),
+        } => spec.replicas.saturating_sub(answers),
+        _ => spec.replicas / 2,
+    }
+}
+
+impl State {
+    /// A shard's replica set, if its set has them.
+    #[must_use]
+    pub fn membership(&self, shard: &GroupName) -> Option<&Membership> {
+        self.membership_of(self.group_id(shard)?)
+    }
+
+    pub(super) fn membership_of(&self, id: GroupId) -> Option<&Membership> {
+        let memberships = &self.shards.replica_sets.memberships;
+        memberships.get(&id).map(Arc::as_ref)
+    }
+
+    pub(crate) fn has_replica_set(&self, id: GroupId) -> bool {
+        self.shards.replica_sets.memberships.contains_key(&id)
+    }
+
+    pub(super) fn sets_mut(&mut self) -> &mut SetStore {
+        &mut Arc::make_mut(&mut self.shards).replica_sets
+    }
+
+    /// Changes a replica set, and has the shard's nodes told.
+    pub(super) fn edit_membership(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        change: impl FnOnce(&mut Membership),
+    ) {
+        let wanted = acks_of(&self.shards.sets[&self.shards.shards[&id].set].spec);
+        let store = self.sets_mut();
+        let membership = store.memberships.get_mut(&id);
+        let membership = Arc::make_mut(membership.expect("the caller found the replica set"));
+        change(membership);
+        if membership.set.acks == wanted || membership.set.members.is_empty() {
+            store.outdated.remove(&id);
+        } else {
+            store.outdated.insert(id);
+        }
+        cx.reassigned.insert(id);
+        cx.changed = true;
+    }
+
+    /// Gives a shard an empty replica set, if its set has them.
+    pub(super) fn found_membership(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let set = &self.shards.shards[&id].set;
+        let Some(seed) = self.shards.replica_sets.seeds.get(set) else {
+            return;
+        };
+        let version = self.revision_next();
+        let numbers = [*seed, id.0, version.0, self.cluster_time.0];
+        let membership = Membership {
+            id: ShardId(stable_hash(numbers.into_iter().flat_map(u64::to_le_bytes))),
+            epoch: 1,
+            set: ReplicaSet::default(),
+            version,
+            change: None,
+            starts: Vec::new(),
+            progressed_at: self.cluster_time,
+            last_winner: None,
+            standing: BTreeMap::new(),
+            is_restored: self.shards.sets[set].is_restored,
+        };
+        self.sets_mut().memberships.insert(id, Arc::new(membership));
+        cx.reassigned.insert(id);
+    }
+
+    pub(super) fn shard_key(&self, id: GroupId) -> Option<ShardKey> {
+        Some(ShardKey {
+            id: self.membership_of(id)?.id,
+            name: self.by_id(id).key.name.clone(),
+        })
+    }
+
+    /// The copy with which a node contends for a shard.
+    pub(super) fn standing_copy(&self, id: GroupId, node: &NodeName) -> Option<Standing> {
+        let standing = self.membership_of(id)?.standing.get(node)?;
+        let (session, _) = self.standing_for(id, node)?;
+        (session.id == standing.session).then_some(*standing)
+    }
+
+    /// Whether a node contends with a copy that is a member.
+    pub(super) fn stands_as_member(&self, id: GroupId, node: &NodeName) -> bool {
+        let member = self.membership_of(id).and_then(|it| it.set.member_on(node));
+        let standing = self.standing_copy(id, node);
+        member.is_some_and(|member| standing.is_some_and(|it| it.data == member.data))
+    }
+
+    /// Whether a session may answer a group's poll for this copy.
+    pub(crate) fn may_answer_for(&self, id: GroupId, session: SessionKey, data: DataId) -> bool {
+        let node = self.live(session).and_then(|it| it.node.as_ref());
+        let copy = node.and_then(|node| self.standing_copy(id, node));
+        !self.has_replica_set(id) || copy.is_some_and(|it| it.data == data)
+    }
+
+    /// Whether a node's copy is outside the group's replica set, so that it cannot take over.
+    pub(crate) fn is_outsider(&self, id: GroupId, node: &NodeName) -> bool {
+        self.has_replica_set(id) && !self.stands_as_member(id, node)
+    }
+
+    /// Whether a new half of a split must not be elected yet, because another leader may still serve
+    /// its slots. Without a replica set, a node shows that it knows of the split by contending.
+    #[must_use]
+    pub fn awaits_split(&self, group: &Group) -> bool {
+        let shard = self.shards.shards.get(&group.id);
+        let Some((shard, parent)) = shard.and_then(|it| Some((it, it.split_from.as_ref()?))) else {
+            return false;
+        };
+        let is_unaware = |replica: &Replica| {
+            let parent = self.group_id(parent);
+            matches!(replica.phase, ReplicaPhase::Loading { .. })
+                && parent.is_some_and(|id| self.standing_for(id, &replica.node).is_some())
+        };
+        self.has_replica_set(group.id)
+            || self.has_planners() && !group.was_led() && shard.replicas.iter().any(is_unaware)
+    }
+
+    /// Whose answers count in a shard's poll.
+    pub(crate) fn shard_electorate(&self, group: &Group) -> Option<Electorate<'_>> {
+        let shard = self.shards.shards.get(&group.id)?;
+        let nodes = |is: fn(&Replica) -> bool| {
+            let replicas = shard.replicas.iter().filter(|it| is(it));
+            replicas.map(|it| it.node.clone()).collect()
+        };
+        Some(match self.membership_of(group.id) {
+            None => Electorate::Nodes {
+                voters: nodes(Replica::has_data),
+                spare: acks_of(&self.shards.sets[&shard.set].spec) as usize,
+            },
+            Some(membership) if !membership.set.members.is_empty() => Electorate::Members {
+                set: &membership.set,
+                last_winner: membership.last_winner.as_ref(),
+                restored: membership.is_restored.then_some(membership.version),
+            },
+            Some(membership) if membership.is_restored => Electorate::Unknown,
+            Some(_) if group.was_led() => Electorate::Founders(nodes(|_| true)),
+            Some(_) => Electorate::Founders(Vec::new()),
+        })
+    }
+
+    /// Records a poll's winner. After a first election or an accepted loss only the winner is known
+    /// to have the data, so the set starts from it alone.
+    pub(crate) fn on_poll_won(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        node: &NodeName,
+        answer: PollAnswer,
+        is_loss: bool,
+    ) {
+        let Some(membership) = self.membership_of(id) else {
+            return;
+        };
+        let starts_anew = is_loss || membership.set.members.is_empty();
+        let winner = Member {
+            node: node.clone(),
+            data: answer.data,
+        };
+        let acks = acks_of(&self.shards.sets[&self.shards.shards[&id].set].spec);
+        let (token, version) = (self.by_id(id).token_last, self.revision_next());
+        self.edit_membership(cx, id, |membership| {
+            if starts_anew {
+                membership.set = ReplicaSet::new(vec![winner.clone()], acks);
+                for standing in membership.standing.values_mut() {
+                    standing.is_loaded = false;
+                }
+            }
+            if membership.starts.len() == HISTORY_MAX {
+                membership.starts.remove(0);
+            }
+            membership.starts.push((token, answer.position));
+            membership.last_winner = Some(winner);
+            membership.is_restored = false;
+            membership.version = version;
+        });
+        if starts_anew {
+            self.align_phases(cx, id);
+        }
+    }
+
+    /// Makes the replicas that are to stay `Hosted` exactly if they are members, and have their data
+    /// as far as is known. The others queue for loading.
+    pub(super) fn align_phases(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let membership = self
+            .membership_of(id)
+            .expect("the caller found the replica set");
+        let is_member = |node: &NodeName| {
+            let standing = membership.standing.get(node);
+            let member = membership.set.member_on(node);
+            member.is_some_and(|member| standing.is_none_or(|it| it.data == member.data))
+        };
+        let shard = &self.shards.shards[&id];
+        let is_settled = !membership.set.members.is_empty() && shard.split_from.is_none();
+        let phases = shard.replicas.iter().map(|it| match it.phase {
+            phase if !is_settled || !it.is_wanted() => phase,
+            _ if is_member(&it.node) => ReplicaPhase::Hosted,
+            ReplicaPhase::Hosted => ReplicaPhase::Planned,
+            phase => phase,
+        });
+        let phases: Vec<_> = phases.collect();
+        self.edit_shard(cx, id, |shard| {
+            for (replica, phase) in shard.replicas.iter_mut().zip(phases) {
+                replica.phase = phase;
+            }
+        });
+    }
+}

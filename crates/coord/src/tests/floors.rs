@@ -1,0 +1,243 @@
+//! Polls at level 3 among nodes that answer with one number: whose answer counts, and accepting a loss.
+
+use quorate_types::*;
+
+use super::world::{World, done, group, node, plain};
+use crate::*;
+
+fn answer(w: &mut World, session: SessionKey, position: u64) {
+    let position = Position(position);
+    w.report_done(session, "g", Report::Polled { position });
+}
+
+/// `a` leads, and `b` and `c` contend.
+fn led(answers_min: Option<u32>) -> (World, [SessionKey; 3]) {
+    let mut w = World::new();
+    w.raise(3);
+    let policy = ElectionPolicy::Freshest { answers_min };
+    w.create("g", GroupSpec { policy, ..plain() });
+    let nodes = ["a", "b", "c"].map(|name| w.open(name));
+    nodes.iter().for_each(|it| w.contend(*it, "g"));
+    for (session, position) in nodes.into_iter().zip([2, 1, 1]) {
+        if w.group("g").phase == Phase::Polling {
+            answer(&mut w, session, position);
+        }
+    }
+    w.check("g", Phase::Active, Some(nodes[0]));
+    (w, nodes)
+}
+
+fn join(w: &mut World, name: &str) -> SessionKey {
+    let session = w.open(name);
+    w.contend(session, "g");
+    session
+}
+
+fn accept_loss(w: &mut World, seen: Revision) -> Outcome {
+    let name = group("g");
+    w.apply(Command::Shards(ShardCommand::AcceptLoss { name, seen }))
+}
+
+#[test]
+fn closed_node_with_the_newest_data_leads_and_then_hands_over() {
+    for admission in [NodeAdmission::Cordoned, NodeAdmission::Draining] {
+        let (mut w, [a, b, c]) = led(Some(2));
+        w.apply(Command::AdmitNode {
+            node: node("b"),
+            admission,
+        })
+        .unwrap();
+        w.expire(&[a]);
+        answer(&mut w, c, 50);
+        answer(&mut w, b, 100);
+        w.check("g", Phase::Draining, Some(b));
+        w.release(b, "g", Some(100));
+        w.report_done(
+            c,
+            "g",
+            Report::Ready {
+                position: Position(100),
+            },
+        );
+        w.check("g", Phase::Active, Some(c));
+    }
+}
+
+#[test]
+fn empty_contenders_do_not_make_a_quorum() {
+    let (mut w, [a, b, c]) = led(Some(2));
+    let (d, e) = (join(&mut w, "d"), join(&mut w, "e"));
+    w.expire(&[a]);
+    for (session, position) in [(d, 0), (e, 0), (c, 50)] {
+        answer(&mut w, session, position);
+        w.check("g", Phase::Polling, None);
+    }
+    answer(&mut w, b, 100);
+    w.check("g", Phase::Active, Some(b));
+}
+
+#[test]
+fn lone_survivor_waits_for_a_majority() {
+    let (mut w, [a, b, c]) = led(None);
+    w.expire(&[b]);
+    w.expire(&[a]);
+    answer(&mut w, c, 50);
+    let silent = vec![node("a"), node("b")];
+    let block = PollBlock::Votes {
+        counted: 1,
+        needed: 2,
+        silent,
+        wiped: Vec::new(),
+    };
+    assert_eq!(w.state.poll_block(w.group("g")), Some(block));
+    w.state = w.stored();
+    let b = join(&mut w, "b");
+    answer(&mut w, b, 100);
+    w.check("g", Phase::Active, Some(b));
+}
+
+#[test]
+fn nodes_that_were_replaced_or_left_long_ago_are_not_waited_for() {
+    let (mut w, [a, mut b, c]) = led(None);
+    for name in ["d", "e", "f"] {
+        w.expire(&[b]);
+        w.advance(10);
+        b = join(&mut w, name);
+    }
+    w.advance(10);
+    w.expire(&[a]);
+    answer(&mut w, b, 7);
+    answer(&mut w, c, 5);
+    w.check("g", Phase::Active, Some(b));
+
+    let (mut w, [a, b, c]) = led(None);
+    w.expire(&[b]);
+    w.advance(600_001);
+    w.expire(&[a]);
+    answer(&mut w, c, 5);
+    w.check("g", Phase::Active, Some(c));
+}
+
+#[test]
+fn later_token_beats_a_longer_tail() {
+    let (mut w, [a, b, c]) = led(Some(2));
+    w.expire(&[a]);
+    for (session, token, offset) in [(b, 3, 900), (c, 4, 10)] {
+        let answer = PollAnswer::at(DataPosition {
+            token: FencingToken(token),
+            offset,
+        });
+        let tenure = w.group("g").tenure_key().unwrap();
+        let reports = vec![ReplicaReport::Answer { tenure, answer }];
+        done(&w.apply(Command::Shards(ShardCommand::Report { session, reports })));
+    }
+    w.check("g", Phase::Active, Some(c));
+}
+
+#[test]
+fn successor_that_was_ready_too_early_does_not_win_a_release_without_a_position() {
+    let (mut w, [a, b, c]) = led(None);
+    let (to, mode) = (Some(node("b")), TransferMode::Handover);
+    done(&w.apply(Command::Transfer {
+        group: group("g"),
+        to,
+        mode,
+    }));
+    w.report_done(
+        b,
+        "g",
+        Report::Ready {
+            position: Position(5),
+        },
+    );
+    w.release(a, "g", None);
+    for (session, position) in [(b, 5), (c, 5), (a, 9)] {
+        answer(&mut w, session, position);
+    }
+    // It leads for a while, so that `b` can catch up.
+    w.check("g", Phase::Active, Some(a));
+    w.advance(plain().handover_deadline_ms.max(1_000));
+    w.check("g", Phase::Draining, Some(a));
+}
+
+#[test]
+fn only_an_operator_who_saw_this_outage_accepts_its_loss() {
+    let (mut w, [a, b, c]) = led(Some(2));
+    let before = w.revision();
+    accept_loss(&mut w, before).unwrap_err();
+    w.release(a, "g", Some(101));
+    for (session, position) in [(a, 0), (b, 0), (c, 3)] {
+        let now = w.revision();
+        accept_loss(&mut w, now).unwrap_err();
+        answer(&mut w, session, position);
+    }
+    let [blocked] = &w.state.blocked_groups(&group("g")).unwrap()[..] else {
+        panic!("one group is blocked")
+    };
+    assert_eq!(blocked.block, PollBlock::Behind { released: 101 });
+    assert_eq!(blocked.survivor.as_ref().unwrap().0, node("c"));
+    accept_loss(&mut w, before).unwrap_err();
+    let seen = w.revision();
+    accept_loss(&mut w, seen).unwrap();
+    w.check("g", Phase::Active, Some(c));
+    // The lost position holds up no later election.
+    w.expire(&[c]);
+    answer(&mut w, a, 4);
+    answer(&mut w, b, 4);
+    assert_eq!(w.group("g").phase, Phase::Active);
+}
+
+#[test]
+fn loss_is_not_accepted_once_the_survivor_that_was_shown_has_left() {
+    let (mut w, [a, b, c]) = led(Some(3));
+    w.expire(&[a]);
+    answer(&mut w, b, 0);
+    answer(&mut w, c, 100);
+    let seen = w.revision();
+    w.expire(&[c]);
+    accept_loss(&mut w, seen).unwrap_err();
+}
+
+#[test]
+fn empty_newcomer_does_not_stand_in_for_a_voter_that_has_just_left() {
+    let (mut w, [a, b, c]) = led(None);
+    w.expire(&[b]);
+    w.advance(10);
+    let d = join(&mut w, "d");
+    w.advance(10);
+    w.expire(&[a]);
+    let a = join(&mut w, "a");
+    for (session, position) in [(a, 0), (d, 0), (c, 50)] {
+        answer(&mut w, session, position);
+    }
+    w.check("g", Phase::Polling, None);
+}
+
+#[test]
+fn nodes_without_positions_may_return_under_other_names() {
+    let mut w = World::new();
+    w.raise(3);
+    let policy = ElectionPolicy::Freshest { answers_min: None };
+    w.create("g", GroupSpec { policy, ..plain() });
+    for name in ["host-1", "host-2"] {
+        let session = join(&mut w, name);
+        answer(&mut w, session, 0);
+        w.check("g", Phase::Active, Some(session));
+        w.expire(&[session]);
+    }
+}
+
+#[test]
+fn neither_strangers_nor_wiped_voters_outvote_the_missing_ones() {
+    for answers_min in [None, Some(2)] {
+        for answers in [[("d", 10), ("c", 50)], [("b", 0), ("c", 0)]] {
+            let (mut w, nodes) = led(answers_min);
+            w.expire(&nodes);
+            for (name, position) in answers {
+                let session = join(&mut w, name);
+                answer(&mut w, session, position);
+            }
+            w.check("g", Phase::Polling, None);
+        }
+    }
+}

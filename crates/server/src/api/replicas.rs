@@ -1,0 +1,96 @@
+//! Replica sets: the nodes' offers and reports, and accepting a loss.
+
+use quorate_coord::{Command, NameCommand, Reply, RequestKey, ShardCommand};
+use quorate_types::Action;
+use quorate_wire::api::{
+    AcceptLoss, ApiError, BlockedGroup, BlockedList, CONTRACT, Caller, Done, HostReplicas,
+    ListBlocked, Moving, ReleaseName, ReportReplicas, RequestDone,
+};
+
+use super::{ApiState, convert, explain, refusal};
+
+impl ApiState {
+    /// Proposes a command that is harmless to repeat, so it takes no place among the request ids.
+    async fn repeatable(
+        &self,
+        caller: &Caller,
+        command: ShardCommand,
+    ) -> Result<RequestDone, ApiError> {
+        let command = Command::Shards(command);
+        if self.publisher.version().state.feature_level() < command.feature_level() {
+            // A server that has just started may not know yet that the level has risen.
+            self.version_at(Default::default()).await?;
+        }
+        let proposed = self.propose(caller, RequestKey::Unkeyed, CONTRACT, command);
+        convert::request_done(proposed.await?.0)
+    }
+
+    pub(super) async fn host_replicas(
+        &self,
+        caller: &Caller,
+        request: HostReplicas,
+    ) -> Result<Done, ApiError> {
+        let command = ShardCommand::HostReplicas {
+            session: request.session,
+            set: request.set,
+            stored: request.stored,
+        };
+        let revision = self.repeatable(caller, command).await?.revision;
+        Ok(Done { revision })
+    }
+
+    pub(super) async fn report_replicas(
+        &self,
+        caller: &Caller,
+        request: ReportReplicas,
+    ) -> Result<RequestDone, ApiError> {
+        let command = ShardCommand::Report {
+            session: request.session,
+            reports: request.reports,
+        };
+        self.repeatable(caller, command).await
+    }
+
+    pub(super) async fn list_blocked(
+        &self,
+        caller: &Caller,
+        request: ListBlocked,
+    ) -> Result<BlockedList, ApiError> {
+        let on = Some(request.name.as_str());
+        let version = self
+            .read(caller, request.freshness, Action::View, on)
+            .await?;
+        let blocked = version.state.blocked_groups(&request.name);
+        let blocked = blocked.map_err(|rejection| refusal::of_rejection(&rejection))?;
+        let groups = blocked.into_iter().map(|it| {
+            let (survivor, position) = it.survivor.unzip();
+            let reason = explain::poll_block(&it.block);
+            BlockedGroup::new(it.group, reason, survivor, position.unwrap_or_default())
+        });
+        Ok(BlockedList::new(version.state.revision(), groups.collect()))
+    }
+
+    pub(super) async fn accept_loss(
+        &self,
+        caller: &Caller,
+        request: AcceptLoss,
+    ) -> Result<Moving, ApiError> {
+        let command = Command::Shards(ShardCommand::AcceptLoss {
+            name: request.name,
+            seen: request.seen,
+        });
+        match self.change(caller, request.mutation, command).await? {
+            Reply::Moving { revision, moves } => Ok(Moving { revision, moves }),
+            reply => Err(convert::unexpected(&reply)),
+        }
+    }
+
+    pub(super) async fn release_name(
+        &self,
+        caller: &Caller,
+        request: ReleaseName,
+    ) -> Result<Done, ApiError> {
+        let command = Command::Names(NameCommand::Release { node: request.node });
+        self.done(caller, request.mutation, command).await
+    }
+}

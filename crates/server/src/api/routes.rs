@@ -1,0 +1,123 @@
+//! `WatchRoutes`: all routes of a set, then those that change. Each update shows the newest state, so
+//! a slow watcher skips steps and never falls behind.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_coord::{Rejection, State};
+use quorate_types::{Action, GroupName, Revision, Route};
+use quorate_wire::api::{ApiError, ApiStream, Caller, Freshness, RouteUpdate, WatchRoutes};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+use super::{ApiState, refusal};
+use crate::access::StandingRight;
+
+/// About the most bytes in one part of an update.
+const PART_BYTES: usize = 1024 * 1024;
+/// How often an idle watcher hears that its server is alive.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+
+type Sender = mpsc::Sender<Result<RouteUpdate, ApiError>>;
+
+pub(super) async fn start(
+    api: Arc<ApiState>,
+    caller: Caller,
+    request: WatchRoutes,
+) -> Result<ApiStream<RouteUpdate>, ApiError> {
+    let freshness = Freshness {
+        min_revision: request.min_revision,
+        stale_ok: true,
+    };
+    let version = api.version_at(freshness).await?;
+    if check_set(&version.state, &request.set).is_err() {
+        // This server may not know the set yet.
+        api.version_at(Freshness::default()).await?;
+    }
+    let prefix = Some(format!("{}/", request.set));
+    let right = StandingRight::new(caller.principal, Action::View, prefix);
+    let (sender, receiver) = mpsc::channel(1);
+    tokio::spawn(async move {
+        api.metrics.watch_streams.increment(1.0);
+        tokio::select! {
+            Err(error) = watch(&api, &request.set, right, &sender) => {
+                // The watch ends whether or not its watcher hears why.
+                let _ = sender.send(Err(error)).await;
+            }
+            () = sender.closed() => {}
+        }
+        api.metrics.watch_streams.decrement(1.0);
+    });
+    Ok(Box::pin(ReceiverStream::new(receiver)))
+}
+
+fn check_set(state: &State, set: &GroupName) -> Result<(), ApiError> {
+    match state.shard_sets().any(|(name, _)| name == set) {
+        true => Ok(()),
+        false => Err(refusal::of_rejection(&Rejection::UnknownShards {
+            set: set.clone(),
+        })),
+    }
+}
+
+async fn watch(
+    api: &ApiState,
+    set: &GroupName,
+    mut right: StandingRight,
+    sender: &Sender,
+) -> Result<Infallible, ApiError> {
+    let mut assignments = api.publisher.assignments();
+    let (_, mut place) = api.publisher.subscribe();
+    let mut idle = tokio::time::interval(IDLE_INTERVAL);
+    idle.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let (mut known, mut elected, mut is_idle) = (Revision::ZERO, BTreeSet::new(), false);
+    loop {
+        let version = api.publisher.version();
+        let state = &version.state;
+        right.check(state)?;
+        check_set(state, set)?;
+        elected.extend(state.shards_changed_after(set, known).cloned());
+        let is_of_set = |name: &GroupName| state.shard(name).is_some_and(|it| it.set == *set);
+        let names = std::mem::take(&mut elected).into_iter().filter(is_of_set);
+        let routes: Vec<_> = names.filter_map(|name| state.route(&name)).collect();
+        known = state.revision();
+        drop(version);
+        if !routes.is_empty() || is_idle {
+            send(sender, known, routes).await;
+        }
+        is_idle = false;
+        tokio::select! {
+            _ = assignments.changed() => {}
+            _ = idle.tick() => is_idle = true,
+            batch = api.publisher.next(&mut place) => match batch {
+                Some(batch) => {
+                    let names = batch.deltas().iter().map(|delta| &delta.group.name);
+                    elected.extend(names.filter(|it| it.as_str().starts_with(set.as_str())).cloned());
+                }
+                None => (known, place) = (Revision::ZERO, api.publisher.subscribe().1),
+            }
+        }
+    }
+}
+
+/// Sends an update in parts. If the watcher is gone, the caller notices the closed channel.
+async fn send(sender: &Sender, revision: Revision, routes: Vec<Route>) {
+    let (mut part, mut bytes) = (Vec::new(), 0);
+    for route in routes {
+        let replicas = route.replicas.iter();
+        let sizes = replicas.map(|(node, at)| node.as_str().len() + at.concat().len() + 16);
+        // The leader is listed twice.
+        bytes += route.shard.as_str().len() + 2 * sizes.sum::<usize>() + 64;
+        part.push(route);
+        if bytes >= PART_BYTES {
+            let full = RouteUpdate::new(revision, std::mem::take(&mut part), false);
+            let _ = sender.send(Ok(full)).await;
+            bytes = 0;
+        }
+    }
+    let _ = sender
+        .send(Ok(RouteUpdate::new(revision, part, true)))
+        .await;
+}

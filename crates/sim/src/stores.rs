@@ -1,0 +1,158 @@
+//! A second, smaller world: nodes that keep real logs of writes under the rules of `replica.proto`
+//! (docs/simulation.md#stores).
+//!
+//! It runs the shipping state machine, planners, `LeaseCore` and `ReplicaCore`. The backbone is one
+//! log that never fails, since the main world covers it; that makes room for many more elections,
+//! moves, splits and merges in a run.
+
+mod backbone;
+mod checker;
+mod log;
+mod node;
+mod operator;
+
+use std::collections::BTreeMap;
+
+use fastrand::Rng;
+use quorate_coord::Command;
+use quorate_types::GroupName;
+
+use self::backbone::Backbone;
+use self::checker::Checker;
+use self::node::{Message, Node};
+use crate::checkers::{Verdict, Violation};
+
+/// How long faults and orders last, in milliseconds.
+const FAULTY_MS: u64 = 20_000;
+/// How long the shards may take to be whole again after that.
+const CALM_MS: u64 = 90_000;
+const TTL_MS: u64 = 600;
+
+/// How often each thing happened.
+pub type Counts = BTreeMap<&'static str, u64>;
+
+/// What must have happened in a range of seeds, or its checks have shown nothing.
+pub const EXPECTED: [&str; 8] = [
+    "writes acknowledged",
+    "writes found at later leaders",
+    "copies deleted",
+    "disks wiped",
+    "replica sets changed",
+    "shards split",
+    "shards merged",
+    "restores",
+];
+
+#[derive(Debug)]
+enum Event {
+    /// A command reaches the log. The node, if any, waits for its outcome.
+    Command(Box<Command>, Option<(usize, u32)>),
+    /// A message reaches one life of a node.
+    Message(usize, u32, Message),
+    NodeTick(usize),
+    BackboneTick,
+    OperatorTick,
+}
+
+struct World {
+    random: Rng,
+    now_ms: u64,
+    queue: BTreeMap<(u64, u64), Event>,
+    queued: u64,
+    backbone: Backbone,
+    nodes: Vec<Node>,
+    checker: Checker,
+    /// Which of the gravest faults this world has.
+    wipes: bool,
+    restores: bool,
+    counts: Counts,
+    traces: bool,
+}
+
+fn set() -> GroupName {
+    GroupName::new("s").expect("a valid name")
+}
+
+/// Runs one seed.
+#[must_use]
+pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
+    let mut random = Rng::with_seed(seed);
+    let mut world = World {
+        nodes: (0..random.usize(4..=6)).map(Node::new).collect(),
+        wipes: random.bool(),
+        restores: random.u8(..4) == 0,
+        random,
+        now_ms: 0,
+        queue: BTreeMap::new(),
+        queued: 0,
+        backbone: Backbone::default(),
+        checker: Checker::default(),
+        counts: Counts::new(),
+        traces,
+    };
+    let played = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| world.play()));
+    let verdict = played.unwrap_or_else(|_| {
+        Err(Violation {
+            checker: "panic",
+            guarantee: "no command makes the shipping code panic",
+            what: format!("at {} ms; the message is above", world.now_ms),
+        })
+    });
+    (world.counts, verdict.err())
+}
+
+impl World {
+    fn play(&mut self) -> Verdict {
+        self.found_cluster();
+        for node in 0..self.nodes.len() {
+            let start_ms = self.random.u64(..1_500);
+            self.after(start_ms, Event::NodeTick(node));
+        }
+        self.after(0, Event::BackboneTick);
+        self.after(1_000, Event::OperatorTick);
+        while let Some(((at_ms, _), event)) = self.queue.pop_first() {
+            self.now_ms = at_ms;
+            match event {
+                Event::Command(command, from) => self.on_command(*command, from),
+                Event::Message(node, life, message) => self.on_message(node, life, message)?,
+                Event::NodeTick(node) => self.on_node_tick(node)?,
+                Event::BackboneTick => self.on_backbone_tick(),
+                Event::OperatorTick if self.is_calm() => {
+                    if self.on_calm_tick()? {
+                        break;
+                    }
+                }
+                Event::OperatorTick => self.on_operator_tick(),
+            }
+        }
+        Ok(())
+    }
+
+    fn is_calm(&self) -> bool {
+        self.now_ms >= FAULTY_MS
+    }
+
+    fn after(&mut self, ms: u64, event: Event) {
+        self.queued += 1;
+        self.queue.insert((self.now_ms + ms, self.queued), event);
+    }
+
+    /// The time that a message takes. Some take longer than a lease.
+    fn delay_ms(&mut self) -> u64 {
+        match self.random.u8(..100) {
+            0 if !self.is_calm() => self.random.u64(..2 * TTL_MS),
+            1..10 if !self.is_calm() => self.random.u64(..150),
+            _ => self.random.u64(1..8),
+        }
+    }
+
+    fn count(&mut self, what: &'static str) {
+        *self.counts.entry(what).or_default() += 1;
+    }
+
+    fn trace(&self, line: impl FnOnce() -> String) {
+        if self.traces {
+            println!("{:>6} {}", self.now_ms, line());
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! The servers as one log: applies commands, ends sessions, runs the planners.
+
+use std::collections::BTreeMap;
+
+use quorate_coord::{
+    Command, Envelope, Event as Applied, FEATURE_LEVEL_MAX, Outcome, Reply, RequestKey, Restore,
+    SetStep, ShardAction, ShardCommand, State,
+};
+use quorate_types::{
+    ClusterTime, ContractVersion, DriftBound, Phase, Principal, Revision, SessionKey, TenureId,
+    Term, TraceId, WallTime,
+};
+
+use super::node::Message;
+use super::{Event, TTL_MS, World};
+
+const TERM: Term = Term(1);
+/// How long a server waits out a lease.
+const WAIT_MS: u64 = TTL_MS + TTL_MS / 50;
+
+#[derive(Default)]
+pub(super) struct Backbone {
+    pub(super) state: State,
+    /// When each session's last keep-alive arrived.
+    heard_ms: BTreeMap<SessionKey, u64>,
+    /// When each revocation began.
+    revoked_ms: BTreeMap<TenureId, u64>,
+    /// The revision of the last plan, and when it wants the next.
+    planned: (Revision, Option<ClusterTime>),
+    pub(super) snapshot: Option<State>,
+    pub(super) is_restored: bool,
+    /// How far cluster time is behind, after a restore.
+    lag_ms: u64,
+}
+
+impl World {
+    pub(super) fn found_cluster(&mut self) {
+        let level = FEATURE_LEVEL_MAX;
+        self.apply(Command::RaiseFeatureLevel { level })
+            .expect("the level is known");
+        let create = Command::CreateShards {
+            set: super::set(),
+            count: self.random.u32(1..=3),
+            spec: self.draw_spec(),
+        };
+        self.apply(create).expect("the spec is valid");
+    }
+
+    fn cluster_time(&self) -> ClusterTime {
+        ClusterTime(self.now_ms - self.backbone.lag_ms)
+    }
+
+    /// Commits a command, and sends its directives.
+    pub(super) fn apply(&mut self, command: Command) -> Outcome {
+        let envelope = Envelope {
+            principal: Principal::new("sim").expect("a valid name"),
+            request: RequestKey::Unkeyed,
+            trace: TraceId::default(),
+            wall: WallTime(self.now_ms),
+            cluster_time: self.cluster_time(),
+            contract: ContractVersion(1),
+            command,
+        };
+        let (before, mut events) = (self.backbone.state.clone(), Vec::new());
+        let state = &mut self.backbone.state;
+        let outcome = state.apply(state.applied().0.next(), TERM, &envelope, &mut events);
+        self.trace(|| {
+            format!(
+                "r{} {:?} -> {outcome:?}",
+                self.backbone.state.revision(),
+                envelope.command
+            )
+        });
+        self.count_changes(&before);
+        for event in events {
+            match event {
+                Applied::Directive { session, directive } => {
+                    self.send_down(session, Message::Directive((&directive).into()));
+                }
+                Applied::ReplicaDirective {
+                    session,
+                    seq,
+                    directive,
+                } => self.send_down(session, Message::Replica(seq, directive.as_ref().clone())),
+                Applied::SessionOpened { session, .. } => {
+                    self.backbone.heard_ms.insert(session, self.now_ms);
+                }
+                Applied::Transition {
+                    to, cause, tenure, ..
+                } => {
+                    self.trace(|| {
+                        format!(
+                            "  {} {to:?} {cause:?} {:?} {:?}",
+                            tenure.key.group, tenure.token, tenure.node
+                        )
+                    });
+                    if to == Phase::Revoking {
+                        self.backbone.revoked_ms.insert(tenure.key, self.now_ms);
+                    }
+                }
+                _ => {}
+            }
+        }
+        outcome
+    }
+
+    fn count_changes(&mut self, before: &State) {
+        let state = self.backbone.state.clone();
+        for (name, shard) in state.shards() {
+            let (Some(old), Some(was), Some(is)) = (
+                before.shard(name),
+                before.membership(name),
+                state.membership(name),
+            ) else {
+                continue;
+            };
+            match shard.slots.to.cmp(&old.slots.to) {
+                std::cmp::Ordering::Less => self.count("shards split"),
+                std::cmp::Ordering::Greater => self.count("shards merged"),
+                std::cmp::Ordering::Equal if was.set != is.set => {
+                    self.count("replica sets changed");
+                }
+                std::cmp::Ordering::Equal => {}
+            }
+        }
+    }
+
+    pub(super) fn on_command(&mut self, command: Command, from: Option<(usize, u32)>) {
+        let outcome = self.apply(command);
+        if let Some((node, life)) = from {
+            let opened = match outcome {
+                Ok(Reply::SessionOpened { session, .. }) => Some(session),
+                _ => None,
+            };
+            let delay_ms = self.delay_ms();
+            self.after(
+                delay_ms,
+                Event::Message(node, life, Message::Opened(opened)),
+            );
+        }
+    }
+
+    /// A keep-alive arrives. It is answered on the session's stream.
+    pub(super) fn on_keep_alive(&mut self, session: SessionKey, seq: u64) {
+        let found = self.backbone.state.session(session.id);
+        let message = match found.filter(|it| it.key == session && !it.revoked) {
+            Some(found) => {
+                self.backbone.heard_ms.insert(session, self.now_ms);
+                Message::KeptAlive(seq, found.directive_seq)
+            }
+            None => Message::Gone,
+        };
+        self.send_down(session, message);
+    }
+
+    pub(super) fn on_backbone_tick(&mut self) {
+        let now_ms = self.now_ms;
+        let silent = (self.backbone.heard_ms).extract_if(.., |_, at| *at + WAIT_MS <= now_ms);
+        let sessions: Vec<_> = silent.map(|(session, _)| session).collect();
+        let waited = (self.backbone.revoked_ms).extract_if(.., |_, at| *at + WAIT_MS <= now_ms);
+        let tenures: Vec<_> = waited.map(|(tenure, _)| tenure).collect();
+        let is_due = |at: Option<ClusterTime>| at.is_some_and(|at| at <= self.cluster_time());
+        let is_due = is_due(self.backbone.state.next_deadline()) || is_due(self.backbone.planned.1);
+        let commands = [
+            (!sessions.is_empty()).then_some(Command::ExpireSessions {
+                term: TERM,
+                sessions,
+            }),
+            (!tenures.is_empty()).then_some(Command::VacateTenures {
+                term: TERM,
+                tenures,
+            }),
+            is_due.then_some(Command::Advance),
+        ];
+        for command in commands.into_iter().flatten() {
+            self.apply(command).expect("the leader's own command");
+        }
+        if is_due || self.backbone.planned.0 != self.backbone.state.revision() {
+            self.plan();
+        }
+        if self.random.u8(..200) == 0 {
+            // As after a restart from a snapshot.
+            self.backbone.state.check_invariants();
+            let bytes = postcard::to_extend(&self.backbone.state, Vec::new()).expect("plain data");
+            self.backbone.state = postcard::from_bytes(&bytes).expect("a stored state loads");
+        }
+        self.after(20, Event::BackboneTick);
+    }
+
+    /// Plans arrive late, and until the calm some are invented.
+    fn plan(&mut self) {
+        let plan = self.backbone.state.plan();
+        self.backbone.planned = (self.backbone.state.revision(), plan.wake_at);
+        let invented = (!self.is_calm() && self.random.u8(..4) == 0).then(|| self.invent());
+        let delay_ms = self.delay_ms();
+        for command in plan.commands.into_iter().chain(invented.flatten()) {
+            self.after(delay_ms, Event::Command(Box::new(command), None));
+        }
+    }
+
+    fn invent(&mut self) -> Option<Command> {
+        use quorate_coord::ReplicaStep::{Load, Remove, Retire};
+        let shards: Vec<_> = self.backbone.state.shards().collect();
+        let (name, found) = *self.random.choice(&shards)?;
+        let (shard, other) = (name.clone(), self.random.choice(&shards)?.0.clone());
+        let node = self.random.choice(&self.nodes)?.name.clone();
+        let action = match self.random.u8(..10) {
+            0 => {
+                let from: Vec<_> = found.wanted().cloned().collect();
+                let mut to = from.clone();
+                self.random.shuffle(&mut to);
+                to.pop();
+                to.push(node);
+                ShardAction::Assign { shard, from, to }
+            }
+            1 | 2 => {
+                let step = self.random.choice([Load, Retire, Remove])?;
+                ShardAction::Replica { shard, node, step }
+            }
+            choice => {
+                let step = match choice {
+                    3 => SetStep::Add(node),
+                    4 | 5 => SetStep::Remove(node),
+                    6 => SetStep::HandOver(node),
+                    7 => SetStep::Give(other),
+                    8 => SetStep::Acks,
+                    _ => SetStep::Cancel,
+                };
+                ShardAction::Set { shard, step }
+            }
+        };
+        Some(Command::Shards(ShardCommand::Planned(vec![action])))
+    }
+
+    /// Replaces the cluster by one that is restored from a snapshot.
+    pub(super) fn restore(&mut self, snapshot: State) {
+        self.count("restores");
+        self.trace(|| format!("RESTORE to r{}", snapshot.revision()));
+        self.backbone = Backbone {
+            lag_ms: self.now_ms - snapshot.cluster_time().0,
+            state: snapshot.restored(&Restore {
+                ttl_ms_longest: TTL_MS,
+                drift: DriftBound::default(),
+            }),
+            is_restored: true,
+            ..Backbone::default()
+        };
+        // Entries of the old cluster never reach the new one.
+        self.queue
+            .retain(|_, event| !matches!(event, Event::Command(_, None)));
+    }
+}

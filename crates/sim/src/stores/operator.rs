@@ -1,0 +1,268 @@
+//! Faults and orders, and after them the wait until all shards are whole.
+
+use quorate_coord::{Command, ShardCommand};
+use quorate_types::{
+    ElectionPolicy, GroupSpec, NodeAdmission, OverduePolicy, ShardKey, ShardOrder, ShardSpec,
+    TransferMode,
+};
+
+use super::log::Log;
+use super::node::Faults;
+use super::{CALM_MS, Event, FAULTY_MS, TTL_MS, World, set};
+use crate::checkers::{Verdict, Violation};
+
+/// How long an operator waits for missing nodes before accepting a loss.
+const ACCEPT_AFTER_MS: u64 = 5_000;
+
+impl World {
+    pub(super) fn draw_spec(&mut self) -> ShardSpec {
+        let random = &mut self.random;
+        let replicas = random.choice([1, 2, 3, 3, 3, 3, 4, 4]).expect("not empty");
+        let answers_min = random.bool().then(|| random.u32(1..=replicas));
+        ShardSpec {
+            replicas,
+            spread: random.bool().then(|| "zone".to_owned()),
+            loads_max: random.u32(1..4),
+            away_max_ms: random.u64(300..4_000),
+            group: GroupSpec {
+                policy: match random.bool() {
+                    true => ElectionPolicy::Priority,
+                    false => ElectionPolicy::Freshest { answers_min },
+                },
+                readiness: random.u8(..4) == 0,
+                prepare_deadline_ms: 1_000,
+                handover_deadline_ms: 1_000,
+                handover_overdue: match random.bool() {
+                    true => OverduePolicy::Abort,
+                    false => OverduePolicy::Revoke,
+                },
+                minimum_tenure_ms: random.u64(..1_000),
+                cooldown_ms: 200,
+                cooldown_max_ms: 1_000,
+                ..GroupSpec::default()
+            },
+        }
+    }
+
+    pub(super) fn on_operator_tick(&mut self) {
+        let next_ms = self.random.u64(50..600);
+        self.after(next_ms, Event::OperatorTick);
+        if self.random.u8(..5) < 2 {
+            self.strike();
+        } else if let Some(order) = self.draw_order() {
+            // Many do not fit.
+            let _ = self.apply(order);
+        }
+    }
+
+    fn strike(&mut self) {
+        let index = self.random.usize(..self.nodes.len());
+        let until_ms = self.now_ms + self.random.u64(..4 * TTL_MS);
+        let choice = self.random.u8(..12);
+        self.trace(|| format!("FAULT {choice} of n{index} until {until_ms}"));
+        let node = &mut self.nodes[index];
+        match choice {
+            0 | 1 => {
+                node.kill();
+                node.faults.down_ms = until_ms;
+            }
+            2 if self.wipes => {
+                node.kill();
+                let logs = std::mem::take(&mut node.disk);
+                self.checker
+                    .on_wiped(logs.values().flat_map(Log::writes).collect());
+                self.count("disks wiped");
+            }
+            3 | 4 => node.faults.frozen_ms = node.faults.frozen_ms.max(until_ms),
+            5 | 6 => {
+                node.faults.cut_ms = until_ms;
+                node.break_stream();
+            }
+            7 => node.break_stream(),
+            8 | 9 if self.restores && !self.backbone.is_restored => {
+                match self.backbone.snapshot.take() {
+                    Some(snapshot) => self.restore(snapshot),
+                    None => self.backbone.snapshot = Some(self.backbone.state.clone()),
+                }
+            }
+            _ => node.faults.isolated_ms = until_ms,
+        }
+    }
+
+    fn draw_order(&mut self) -> Option<Command> {
+        let spec = self.draw_spec();
+        let (random, state) = (&mut self.random, &self.backbone.state);
+        let shards: Vec<_> = state.shards().collect();
+        let (name, found) = *random.choice(&shards)?;
+        let (shard, node) = (name.clone(), random.choice(&self.nodes)?.name.clone());
+        let order = match random.u8(..20) {
+            0..3 if shards.len() < 5 => ShardOrder::Split { shard },
+            0..6 => ShardOrder::Merge { shard },
+            6..9 => {
+                let from = random.choice(&found.replicas)?.node.clone();
+                ShardOrder::Move {
+                    shard,
+                    from,
+                    to: node,
+                }
+            }
+            9 => ShardOrder::Drain { node },
+            10 | 11 => ShardOrder::Fill { node },
+            12 => ShardOrder::Change { set: set(), spec },
+            13 if !self.backbone.is_restored => ShardOrder::Rebalance { set: set() },
+            13..17 => {
+                use NodeAdmission::{Cordoned, Draining, Open};
+                let admission = random.choice([Open, Open, Open, Open, Cordoned, Draining])?;
+                return Some(Command::AdmitNode { node, admission });
+            }
+            17 => {
+                return Some(Command::RevokeSession {
+                    session: state.node(&node)?.session?,
+                });
+            }
+            _ => {
+                let mode = random.choice([TransferMode::Force, TransferMode::Handover])?;
+                let to = random.bool().then_some(node);
+                return Some(Command::Transfer {
+                    group: shard,
+                    to,
+                    mode,
+                });
+            }
+        };
+        Some(Command::SteerShards { order })
+    }
+
+    /// Returns whether all shards are whole.
+    pub(super) fn on_calm_tick(&mut self) -> Result<bool, Violation> {
+        self.after(500, Event::OperatorTick);
+        for index in 0..self.nodes.len() {
+            // A frozen node's messages are in line for the end of its pause.
+            let frozen_ms = self.nodes[index].faults.frozen_ms;
+            self.nodes[index].faults = Faults {
+                frozen_ms,
+                ..Faults::default()
+            };
+            let (node, state) = (self.nodes[index].name.clone(), &self.backbone.state);
+            let is_drained = state
+                .shard_hosts()
+                .any(|(name, it)| *name == node && it.is_drained);
+            if state
+                .node(&node)
+                .is_some_and(|it| it.admission != NodeAdmission::Open)
+            {
+                let (node, admission) = (node.clone(), NodeAdmission::Open);
+                self.apply(Command::AdmitNode { node, admission })
+                    .expect("the node is known");
+            }
+            if is_drained {
+                let order = ShardOrder::Fill { node };
+                self.apply(Command::SteerShards { order })
+                    .expect("the host is known");
+            }
+        }
+        if self.now_ms < FAULTY_MS + ACCEPT_AFTER_MS {
+            return Ok(false);
+        }
+        self.accept_losses()?;
+        match self.find_unfinished() {
+            None => Ok(true),
+            Some(_) if self.now_ms < FAULTY_MS + CALM_MS => Ok(false),
+            Some(what) => Err(Violation {
+                checker: "shards_become_whole",
+                guarantee: "13: once faults cease, each shard is led, and complete on as many disks as asked for",
+                what,
+            }),
+        }
+    }
+
+    /// Only wiped disks and restores excuse a group that stays blocked.
+    fn accept_losses(&mut self) -> Verdict {
+        let is_restored = self.backbone.is_restored;
+        if !is_restored && !self.counts.contains_key("disks wiped") {
+            return Ok(());
+        }
+        let blocked = self
+            .backbone
+            .state
+            .blocked_groups(&set())
+            .expect("the set exists");
+        for it in blocked {
+            let state = &self.backbone.state;
+            let tenure = state
+                .group(&it.group)
+                .and_then(|group| group.tenure.as_ref());
+            if tenure.is_none_or(|tenure| tenure.asked.values().any(Option::is_none)) {
+                continue;
+            }
+            let (name, seen) = (it.group.clone(), state.revision());
+            if let Some((survivor, _)) = it.survivor
+                && self
+                    .apply(Command::Shards(ShardCommand::AcceptLoss { name, seen }))
+                    .is_ok()
+            {
+                self.count("losses accepted");
+                let slots = self
+                    .backbone
+                    .state
+                    .shard(&it.group)
+                    .expect("it was blocked")
+                    .slots;
+                let key = self.key_of(&it.group);
+                let node = self.nodes.iter().find(|node| node.name == survivor);
+                let kept = node.and_then(|node| node.disk.get(&key)).map(Log::writes);
+                self.checker
+                    .on_loss_accepted(slots, &kept.unwrap_or_default(), is_restored)?;
+            }
+        }
+        let state = &self.backbone.state;
+        let is_led = |(name, _)| state.group(name).is_some_and(|it| it.phase.is_believed());
+        if is_restored && state.shards().all(is_led) && !self.counts.contains_key("restores ended")
+        {
+            self.count("restores ended");
+            let order = ShardOrder::Rebalance { set: set() };
+            self.apply(Command::SteerShards { order })
+                .expect("the set exists");
+        }
+        Ok(())
+    }
+
+    fn key_of(&self, shard: &quorate_types::GroupName) -> ShardKey {
+        let membership = self.backbone.state.membership(shard);
+        ShardKey {
+            name: shard.clone(),
+            id: membership.expect("the set has replica sets").id,
+        }
+    }
+
+    fn find_unfinished(&self) -> Option<String> {
+        let state = &self.backbone.state;
+        let (_, found) = state.shard_sets().next()?;
+        state.shards().find_map(|(name, shard)| {
+            let key = self.key_of(name);
+            let logs: Vec<_> = self
+                .nodes
+                .iter()
+                .filter_map(|it| it.disk.get(&key))
+                .collect();
+            let is_whole = !shard.is_moving()
+                && state.group(name)?.phase.is_believed()
+                && logs.len() == found.spec.replicas as usize
+                && logs
+                    .iter()
+                    .all(|log| self.checker.is_complete(shard.slots, &log.writes()));
+            let group = state.group(name)?;
+            (!is_whole).then(|| {
+                format!(
+                    "{name} is on {} disks, {:?}, waits for {:?}, {:?}: {shard:?}, {:?}, {:?}",
+                    logs.len(),
+                    group.phase,
+                    state.shard_waits_for(name, shard),
+                    state.poll_block(group),
+                    state.membership(name),
+                    found.spec
+                )
+            })
+        })
+    }
+}

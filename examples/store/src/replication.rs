@@ -1,0 +1,103 @@
+//! How logs get from leaders to followers: a follower asks for what it lacks, which also tells the
+//! leader how far it has got.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_client::replica::Replica;
+use quorate_client::{DataPosition, Member, ShardLeader};
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use crate::log::Log;
+use crate::node::stop_on;
+use crate::wire::{Answer, Line, Question};
+
+/// How long a follower's question waits for new entries.
+const LONG_POLL: Duration = Duration::from_secs(1);
+/// How long a follower waits for the answer.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// Pause before a follower tries again.
+const RETRY: Duration = Duration::from_millis(20);
+/// Most entries in one answer.
+const ENTRIES_MAX: usize = 500;
+
+/// Answers a follower, once there is something that it lacks.
+pub(crate) async fn serve(replica: &Replica<Log>, follower: &Member, last: DataPosition) -> Answer {
+    let mut changes = replica.changes();
+    let read = || {
+        let lacking = |log: &Log| Ok(log.after(last)?.iter().take(ENTRIES_MAX).cloned().collect());
+        match replica.serve_follower(follower, last, lacking) {
+            None => Answer::Elsewhere,
+            Some((Err(last), leader)) => Answer::Back { leader, last },
+            Some((Ok(entries), leader)) => Answer::Entries {
+                leader,
+                entries,
+                acknowledged: replica.acknowledged_position().unwrap_or_default(),
+            },
+        }
+    };
+    let news = async {
+        loop {
+            match read() {
+                Answer::Entries { entries, .. } if entries.is_empty() => {}
+                answer => return answer,
+            }
+            let _ = changes.changed().await; // the replica holds the sender
+        }
+    };
+    timeout(LONG_POLL, news).await.unwrap_or_else(|_| read())
+}
+
+/// Follows whoever leads, until the copy is closed.
+pub(crate) async fn follow(replica: Arc<Replica<Log>>) {
+    let mut changes = replica.changes();
+    while !replica.is_closed() {
+        let source = replica.source();
+        let is_outdated = async {
+            while replica.source() == source && !replica.is_closed() {
+                let _ = changes.changed().await; // the replica holds the sender
+            }
+        };
+        let pulling = async {
+            let Some(leader) = &source else {
+                return std::future::pending().await;
+            };
+            // The leader is away, or does not know yet that it leads.
+            let _ = pull(&replica, leader).await;
+            sleep(RETRY).await;
+        };
+        tokio::select! {
+            () = is_outdated => {}
+            () = pulling => {}
+        }
+    }
+}
+
+async fn pull(replica: &Replica<Log>, leader: &ShardLeader) -> io::Result<()> {
+    let address = leader.endpoints.first().ok_or(io::ErrorKind::NotFound)?;
+    let mut line = Line::new(timeout(TIMEOUT, TcpStream::connect(address)).await??);
+    loop {
+        let question = Question::Pull {
+            shard: replica.key().clone(),
+            follower: replica.member(),
+            last: replica.position(),
+        };
+        let followed = match timeout(TIMEOUT, line.ask(&question)).await?? {
+            Answer::Back { leader, last } => replica.follow(leader, |log| log.truncate(last)),
+            Answer::Entries {
+                leader,
+                entries,
+                acknowledged,
+            } => replica.follow(leader, |log| {
+                log.acknowledged = log.acknowledged.max(acknowledged);
+                log.append(entries)
+            }),
+            _ => return Ok(()),
+        };
+        if !followed.unwrap_or_else(|error| stop_on(&error)) {
+            return Ok(());
+        }
+    }
+}

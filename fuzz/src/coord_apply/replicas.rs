@@ -1,0 +1,132 @@
+//! Generates the commands of replica sets, and lets nodes follow their assignments.
+
+use quorate_coord::{Command, NameCommand, SetStep, ShardCommand};
+use quorate_types::{
+    Assignment, ContenderSpec, DataId, DataPosition, FencingToken, Part, PollAnswer,
+    ReplicaDirective, ReplicaReport, Revision, SessionKey, ShardId, ShardKey,
+};
+
+use super::World;
+use crate::input::Input;
+
+impl World {
+    pub(super) fn replica_command(&self, input: &mut Input<'_>) -> Command {
+        let session = self.session(input);
+        Command::Shards(match input.below(8) {
+            0 => {
+                return Command::Names(NameCommand::Release {
+                    node: Self::node(input),
+                });
+            }
+            1 => ShardCommand::AcceptLoss {
+                name: if input.below(2) == 0 {
+                    Self::set(input)
+                } else {
+                    Self::group(input)
+                },
+                seen: Revision(input.number(self.state.revision().0)),
+            },
+            2 | 3 => ShardCommand::HostReplicas {
+                session,
+                set: Self::set(input),
+                stored: input.several(|input| self.shard_key(input)),
+            },
+            _ => ShardCommand::Report {
+                session,
+                reports: input.several(|input| self.replica_report(input)),
+            },
+        })
+    }
+
+    pub(super) fn set_step(input: &mut Input<'_>) -> SetStep {
+        match input.below(7) {
+            0 => SetStep::Add(Self::node(input)),
+            1 => SetStep::Remove(Self::node(input)),
+            2 => SetStep::HandOver(Self::node(input)),
+            3 => SetStep::Give(Self::shard(input)),
+            4 => SetStep::Acks,
+            5 => SetStep::Cancel,
+            _ => SetStep::CancelSplit,
+        }
+    }
+
+    fn shard_key(&self, input: &mut Input<'_>) -> ShardKey {
+        let name = Self::shard(input);
+        let id = self.state.membership(&name).map_or(ShardId(1), |it| it.id);
+        ShardKey { name, id }
+    }
+
+    fn replica_report(&self, input: &mut Input<'_>) -> ReplicaReport {
+        let (shard, data) = (self.shard_key(input), DataId(input.pick([1, 1, 2])));
+        match input.below(5) {
+            0 => ReplicaReport::Stand {
+                shard,
+                data,
+                spec: ContenderSpec::default(),
+            },
+            1 => ReplicaReport::Progress {
+                shard,
+                data,
+                is_loaded: input.below(2) == 0,
+            },
+            2 => {
+                let (token, offset) = (FencingToken(input.number(1)), input.number(5));
+                let confirmed = Revision(input.number(0));
+                ReplicaReport::Answer {
+                    tenure: self.tenure(input),
+                    answer: PollAnswer::of_copy(data, DataPosition { token, offset }, confirmed),
+                }
+            }
+            3 => {
+                let version = self
+                    .state
+                    .membership(&shard.name)
+                    .map_or(0, |it| it.version.0);
+                let version = Revision(input.number(version));
+                ReplicaReport::Confirm { shard, version }
+            }
+            _ => ReplicaReport::Deleted { shard },
+        }
+    }
+
+    /// A session stands, loads, confirms and answers, as its assignments and polls ask.
+    pub(super) fn obey_assignments(&mut self, session: SessionKey) {
+        let data = DataId(1);
+        let mut reports = Vec::new();
+        for directive in self.state.replica_standing(session.id) {
+            let ReplicaDirective::Host(assignment) = directive else {
+                continue;
+            };
+            let Assignment { shard, version, .. } = *assignment;
+            let (spec, is_loaded) = (ContenderSpec::default(), true);
+            reports.extend([
+                ReplicaReport::Stand {
+                    shard: shard.clone(),
+                    data,
+                    spec,
+                },
+                ReplicaReport::Progress {
+                    shard: shard.clone(),
+                    data,
+                    is_loaded,
+                },
+                ReplicaReport::Confirm { shard, version },
+            ]);
+        }
+        if reports.is_empty() {
+            return;
+        }
+        let parts = self
+            .state
+            .standing(session.id)
+            .into_iter()
+            .flat_map(|it| it.parts);
+        reports.extend(parts.filter(|it| it.part == Part::Polled).map(|it| {
+            ReplicaReport::Answer {
+                tenure: it.tenure,
+                answer: PollAnswer::of_copy(data, DataPosition::default(), Revision::ZERO),
+            }
+        }));
+        self.apply_internal(Command::Shards(ShardCommand::Report { session, reports }));
+    }
+}
