@@ -94,6 +94,11 @@ pub enum SessionEvent {
         /// The shard.
         shard: GroupName,
     },
+    /// The session is over, with all its tenures. This is the last event.
+    SessionLost {
+        /// The cause.
+        cause: LostCause,
+    },
     /// An order about a shard, after [`Session::host_replicas`](crate::Session::host_replicas).
     Replica {
         /// The order.
@@ -104,10 +109,5 @@ pub enum SessionEvent {
     ReplicaStanding {
         /// The orders.
         directives: Vec<ReplicaDirective>,
-    },
-    /// The session is over, with all its tenures. This is the last event.
-    SessionLost {
-        /// The cause.
-        cause: LostCause,
     },
 }
