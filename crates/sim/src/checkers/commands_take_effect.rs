@@ -391,6 +391,8 @@ impl Step<'_> {
                 let expected = self.after.session(*session).map(|s| s.request_seq + 1);
                 expected != Some(*seq)
             }
+            // Here it means a name without an owner.
+            Rejection::UnknownNode { .. } if matches!(command, Command::Names(_)) => true,
             Rejection::StaleTerm => match command {
                 Command::ExpireSessions { term, .. }
                 | Command::VacateTenures { term, .. }
