@@ -48,10 +48,13 @@ pub(super) async fn play(
         )
         .await?;
         if undo && stage.nodes.contains_key(target.as_str()) {
-            stage
-                .client
-                .admit_node(&target, NodeAdmission::Open)
-                .await?;
+            let admitted = stage.client.admit_node(&target, NodeAdmission::Open).await;
+            // A node that is away has lost its cordon with its session.
+            if let Err(error) = admitted
+                && *error.kind() != ErrorKind::Invalid
+            {
+                return Err(error.into());
+            }
             try_order(stage, ShardOrder::Fill { node: target }).await?;
         }
         let (what, nodes) = (format!("{order}; {fault}"), stage.nodes.len());
