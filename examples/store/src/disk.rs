@@ -73,7 +73,13 @@ impl ReplicaStorage for Disk {
     }
 
     fn open(&self, shard: &ShardKey) -> io::Result<Log> {
-        Log::open(&self.path(shard))
+        let path = self.path(shard);
+        Log::open(&path).map_err(|error| {
+            let shown = path.display();
+            let why =
+                format!("open `{shown}`: {error}; if it is damaged, move it away to load it anew");
+            io::Error::new(error.kind(), why)
+        })
     }
 
     fn delete(&self, shard: &ShardKey) -> io::Result<()> {

@@ -1,5 +1,5 @@
-//! A record of each write that a node accepted, acknowledged or not. `quorate demo store` checks by it
-//! that no two nodes led the same keys at once. The store itself never reads it.
+//! A record of each write that a node accepted, acknowledged or not. `quorate demo store` checks by
+//! it that no two nodes led the same keys at once. The store itself never reads it.
 
 use quorate_client::{FencingToken, NodeName, Slots};
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,8 @@
 //! A small sharded key-value store, as an example of a database that Quorate runs.
 //!
 //! Each node keeps a log for each shard, and followers pull it from the leader. The SDK's
-//! `ReplicaHost` does the rest: it says when a majority has a write, answers polls, hands over, splits,
-//! merges and deletes.
+//! `ReplicaHost` does the rest: it says when a majority has a write, answers polls, hands over,
+//! splits, merges and deletes.
 //!
 //! Start with [`node`]. A real store would sync many writes at once, off the async threads.
 

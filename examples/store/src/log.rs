@@ -1,6 +1,7 @@
-//! One copy of a shard: a log on disk with one JSON object a line, and the keys that follow from it.
+//! One copy of a shard: a log on disk with one JSON object a line, and the keys that follow from
+//! it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -34,6 +35,19 @@ pub(crate) enum Change {
 pub(crate) struct Entry {
     pub(crate) at: DataPosition,
     pub(crate) change: Change,
+    /// Whether a compaction has dropped the values that it overwrote.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_compacted: bool,
+}
+
+impl Entry {
+    /// About its length as JSON.
+    pub(crate) fn size_bytes(&self) -> usize {
+        80 + match &self.change {
+            Change::Put { key, value } => key.len() + value.len(),
+            _ => 0,
+        }
+    }
 }
 
 /// The file's first line is the copy's id, so the id is lost with the data.
@@ -142,6 +156,7 @@ impl Log {
             .map(|(change, offset)| Entry {
                 at: DataPosition { token, offset },
                 change,
+                is_compacted: false,
             });
         self.append(entries.collect())
     }
@@ -172,28 +187,38 @@ impl Log {
         Ok(())
     }
 
-    /// Drops the entries after a position. The leader lacks them, so nobody acknowledged them.
+    /// Drops the entries after a position, which the leader lacks.
     pub(crate) fn truncate(&mut self, last: DataPosition) -> io::Result<()> {
-        self.rewrite(lines(self.entries.iter().filter(|entry| entry.at <= last))?)
+        let (kept, dropped) =
+            (self.entries).split_at(self.entries.partition_point(|it| it.at <= last));
+        // Only after an accepted loss. The values that they overwrote must come from the leader.
+        let starts_anew = dropped.iter().any(|it| it.is_compacted);
+        self.acknowledged = self.acknowledged.min(last);
+        self.rewrite(lines(if starts_anew { &[] } else { kept })?)
     }
 
     /// Drops values that acknowledged writes have overwritten.
     pub(crate) fn compact(&mut self) -> io::Result<()> {
-        let mut overwritten = BTreeSet::new();
+        // For each key, the place in `kept` of its last acknowledged value.
+        let mut newest = BTreeMap::new();
         let mut later = None;
-        let mut kept = Vec::new();
+        let mut kept: Vec<Entry> = Vec::new();
         for entry in self.entries.iter().rev() {
             // The last entry of each tenure tells other logs how far it went.
             let is_last = later.replace(entry.at.token) != Some(entry.at.token);
-            let is_needed = match &entry.change {
-                Change::Put { key, .. } if entry.at <= self.acknowledged => overwritten.insert(key),
-                _ => true,
+            let newer = match &entry.change {
+                Change::Put { key, .. } if entry.at <= self.acknowledged => {
+                    let place = *newest.entry(key).or_insert(kept.len());
+                    kept.get_mut(place)
+                }
+                _ => None,
             };
-            if is_needed || is_last {
-                kept.push(entry);
+            match newer {
+                Some(newer) if !is_last => newer.is_compacted = true,
+                _ => kept.push(entry.clone()),
             }
         }
-        self.rewrite(lines(kept.into_iter().rev())?)
+        self.rewrite(lines(kept.iter().rev())?)
     }
 
     /// The entries that a follower at `at` lacks, or else the position that it must go back to.
@@ -311,5 +336,10 @@ mod tests {
         );
         assert_eq!(log.after(at(7, 3)).unwrap().len(), 6);
         assert_eq!(log.after(at(7, 7)), Err(at(7, 6)));
+        log.truncate(at(9, 10)).unwrap();
+        assert_eq!(log.position(), at(9, 10));
+        // The entries up to there have no value of `a` any more.
+        log.truncate(at(7, 6)).unwrap();
+        assert_eq!(log.position(), DataPosition::default());
     }
 }

@@ -14,11 +14,9 @@ use tokio::sync::Notify;
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let mut arguments = std::env::args().skip(1);
-    let (Some(name), Some(zone), Some(directory)) =
-        (arguments.next(), arguments.next(), arguments.next())
-    else {
-        anyhow::bail!("usage: quorate-store NODE ZONE DIRECTORY");
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let Ok([name, zone, directory]) = <[String; 3]>::try_from(arguments) else {
+        anyhow::bail!("usage: [QUORATE_ENDPOINTS=URL,...] quorate-store NODE ZONE DIRECTORY");
     };
     let endpoints = std::env::var("QUORATE_ENDPOINTS");
     let endpoints = endpoints.unwrap_or_else(|_| "http://127.0.0.1:2379".to_owned());
@@ -27,8 +25,8 @@ async fn main() -> anyhow::Result<()> {
     let set = quorate_store::set();
     let spec = quorate_store::spec(600_000);
     match client.create_shards(&set, 12, spec).await {
-        // Another node was first.
-        Err(error) if *error.kind() == ErrorKind::Conflict => {}
+        // Another node was first, or an operator has to create the set.
+        Err(error) if matches!(error.kind(), ErrorKind::Conflict | ErrorKind::Denied) => {}
         created => drop(created?),
     }
     let stop = Arc::new(Notify::new());

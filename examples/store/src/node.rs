@@ -70,19 +70,20 @@ pub async fn run(options: NodeOptions, stop: Arc<Notify>) -> anyhow::Result<()> 
         options,
         stop,
     });
-    tokio::spawn(serve(Arc::clone(&node), listener));
-    let agent = Arc::clone(&node);
+    // These tasks wait for the disk and its locks, which must not delay the session's keep-alives.
+    let disk_runtime = tokio::runtime::Runtime::new()?;
+    disk_runtime.spawn(serve(Arc::clone(&node), listener));
+    let (agent, tasks) = (Arc::clone(&node), disk_runtime.handle().clone());
     let on_event = move |event| match event {
-        HostEvent::Replica(replica) => drop(tokio::spawn(replication::follow(replica))),
+        HostEvent::Replica(replica) => drop(tasks.spawn(replication::follow(replica))),
         HostEvent::Session(session) => {
-            drop(tokio::spawn(steps::serve(Arc::clone(&agent), session)));
+            drop(tasks.spawn(steps::serve(Arc::clone(&agent), session)));
         }
         _ => {}
     };
-    Ok(node
-        .host
-        .run(&client, on_event, node.stop.notified())
-        .await?)
+    let hosted = node.host.run(&client, on_event, node.stop.notified()).await;
+    disk_runtime.shutdown_background();
+    Ok(hosted?)
 }
 
 async fn serve(node: Arc<Node>, listener: TcpListener) {

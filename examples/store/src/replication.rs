@@ -10,7 +10,7 @@ use quorate_client::{DataPosition, Member, ShardLeader};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use crate::log::Log;
+use crate::log::{Entry, Log};
 use crate::node::stop_on;
 use crate::wire::{Answer, Line, Question};
 
@@ -20,14 +20,24 @@ const LONG_POLL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause before a follower tries again.
 const RETRY: Duration = Duration::from_millis(20);
-/// Most entries in one answer.
-const ENTRIES_MAX: usize = 500;
+/// An answer ends with the entry that passes this size, so that it arrives in time.
+const ANSWER_BYTES: usize = 256 * 1024;
+
+fn first_part(entries: &[Entry]) -> Vec<Entry> {
+    let mut bytes = 0;
+    let fits = |entry: &&Entry| {
+        let has_room = bytes < ANSWER_BYTES;
+        bytes += entry.size_bytes();
+        has_room
+    };
+    entries.iter().take_while(fits).cloned().collect()
+}
 
 /// Answers a follower, once there is something that it lacks.
 pub(crate) async fn serve(replica: &Replica<Log>, follower: &Member, last: DataPosition) -> Answer {
     let mut changes = replica.changes();
     let read = || {
-        let lacking = |log: &Log| Ok(log.after(last)?.iter().take(ENTRIES_MAX).cloned().collect());
+        let lacking = |log: &Log| log.after(last).map(first_part);
         match replica.serve_follower(follower, last, lacking) {
             None => Answer::Elsewhere,
             Some((Err(last), leader)) => Answer::Back { leader, last },

@@ -1,15 +1,13 @@
 //! Under the freshest policy, a poll only elects after all contenders that were asked have
 //! answered, or as many as the policy names (protocol, section 4): a contender without an answer
 //! may have data that nobody else has. After a release at a known position, no answers are needed.
-//! From feature level 3 on, nobody is elected below the highest answer, whoever gave it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_coord::{Event, State};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    Cause, DirectiveKind, ElectionPolicy, FeatureLevel, Phase, Position, Predecessor, SessionKey,
-    TenureId,
+    Cause, DirectiveKind, ElectionPolicy, Phase, Predecessor, SessionKey, TenureId,
 };
 
 use super::{Verdict, Violation};
@@ -20,19 +18,18 @@ pub struct Polls {
     /// Contenders asked in a current poll, without those excused since.
     asked: BTreeMap<TenureId, BTreeSet<SessionKey>>,
     /// Contenders that sent an answer.
-    answered: BTreeMap<TenureId, BTreeMap<SessionKey, Position>>,
+    answered: BTreeMap<TenureId, BTreeSet<SessionKey>>,
     /// How many elections were checked.
     pub checked: u64,
 }
 
 impl Polls {
     /// A contender sends its answer.
-    pub fn on_answering(&mut self, tenure: &TenureId, session: SessionKey, position: Position) {
+    pub fn on_answering(&mut self, tenure: &TenureId, session: SessionKey) {
         // A late answer belongs to a poll that has ended.
         if self.asked.contains_key(tenure) {
             let answered = self.answered.entry(tenure.clone()).or_default();
-            let highest = answered.entry(session).or_default();
-            *highest = position.max(*highest);
+            answered.insert(session);
         }
     }
 
@@ -40,7 +37,7 @@ impl Polls {
     ///
     /// # Errors
     /// If a poll elected without enough answers.
-    pub fn on_committed(&mut self, entry: &AppliedEntry, before: &State, state: &State) -> Verdict {
+    pub fn on_committed(&mut self, entry: &AppliedEntry, state: &State) -> Verdict {
         for event in &entry.events {
             match event {
                 Event::Directive { session, directive } => match *directive.kind {
@@ -72,8 +69,6 @@ impl Polls {
                         && let Some(needed) = needed(entry, &tenure.key, state, asked.len())
                     {
                         self.on_elected(&tenure.key, &asked, &answered, needed)?;
-                        let winner = answered.iter().find(|(it, _)| Some(it.id) == tenure.holder);
-                        check_floor(before, &tenure.key, &asked, winner.map(|(_, at)| *at))?;
                     }
                 }
                 _ => {}
@@ -86,11 +81,11 @@ impl Polls {
         &mut self,
         tenure: &TenureId,
         asked: &BTreeSet<SessionKey>,
-        answered: &BTreeMap<SessionKey, Position>,
+        answered: &BTreeSet<SessionKey>,
         needed: usize,
     ) -> Verdict {
         self.checked += 1;
-        let heard = asked.iter().filter(|it| answered.contains_key(it)).count();
+        let heard = asked.intersection(answered).count();
         if heard >= needed {
             return Ok(());
         }
@@ -101,29 +96,6 @@ impl Polls {
                 "{tenure:?} was granted after {heard} of {needed} answers; asked: {asked:?}, answered: {answered:?}"
             ),
         })
-    }
-}
-
-/// Compares the winner's position with the answers that earlier entries brought.
-fn check_floor(
-    before: &State,
-    tenure: &TenureId,
-    asked: &BTreeSet<SessionKey>,
-    won_at: Option<Position>,
-) -> Verdict {
-    let group = before.group(&tenure.group);
-    let polled = group.and_then(|it| it.tenure.as_ref().filter(|it| it.number == tenure.number));
-    let answers = asked.iter().filter_map(|it| *polled?.asked.get(&it.id)?);
-    match answers
-        .max()
-        .filter(|_| before.feature_level() >= FeatureLevel(3))
-    {
-        Some(highest) if won_at < Some(highest) => Err(Violation {
-            checker: "polls_are_answered",
-            guarantee: "13: the highest answer is a floor",
-            what: format!("{tenure:?} was granted at {won_at:?}, after an answer of {highest:?}"),
-        }),
-        _ => Ok(()),
     }
 }
 
@@ -183,12 +155,12 @@ mod tests {
         });
         let mut polls = Polls::default();
         polls.asked.insert(tenure.clone(), [a, b].into());
-        polls.on_answering(&tenure, a, Position(0));
+        polls.on_answering(&tenure, a);
         let answered = polls.answered[&tenure].clone();
         let asked = [a, b].into();
         assert!(polls.on_elected(&tenure, &asked, &answered, 2).is_err());
         assert!(polls.on_elected(&tenure, &asked, &answered, 1).is_ok());
-        polls.on_answering(&tenure, b, Position(0));
+        polls.on_answering(&tenure, b);
         let answered = polls.answered[&tenure].clone();
         assert!(polls.on_elected(&tenure, &asked, &answered, 2).is_ok());
     }

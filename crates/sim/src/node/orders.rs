@@ -43,10 +43,10 @@ impl World {
         self.checkers
             .positions
             .on_reached(&key.group_key(), session, reached);
-        let position = if lies { Position(whole) } else { reached };
         if reaction == Reaction::Polled {
-            self.checkers.polls.on_answering(&key, session, position);
+            self.checkers.polls.on_answering(&key, session);
         }
+        let position = if lies { Position(whole) } else { reached };
         let report = match reaction {
             Reaction::Polled => Report::Polled { position },
             Reaction::Ready => Report::Ready { position },
