@@ -20,8 +20,9 @@ use stage::Stage;
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Other {
-    /// Run a small sharded database through a freeze, a partition, a node's death, a join, a rolling
-    /// restart, a migration, a split and a merge, and check that no acknowledged write is lost.
+    /// Run a small sharded database through a freeze, a partition, a node's death, a join, a
+    /// rolling restart, a migration, a split and a merge, and check that no acknowledged write is
+    /// lost.
     Store(store::StoreArgs),
 }
 

@@ -1,9 +1,9 @@
 //! Hosts shards so that no acknowledged write is lost (docs/replica-sets.md).
 //!
 //! A store brings its logs and its own way to copy them: it implements [`ReplicaStorage`] and
-//! [`ReplicaLog`]. A [`ReplicaHost`] keeps the rules of `replica.proto` for it: it reopens sessions,
-//! answers polls, confirms changes, hands over, splits, merges and deletes. Each copy is a
-//! [`Replica`], through which the store reads, writes and follows.
+//! [`ReplicaLog`]. A [`ReplicaHost`] keeps the rules of `replica.proto` for it: it reopens
+//! sessions, answers polls, confirms changes, hands over, splits, merges and deletes. Each copy is
+//! a [`Replica`], through which the store reads, writes and follows.
 
 mod core;
 mod driver;
@@ -26,8 +26,8 @@ pub fn new_data_id() -> DataId {
     DataId(crate::backoff::random().u64(1..))
 }
 
-/// One copy of a shard. Whatever a method stores must be durable when it returns. After an error the
-/// copy is not used again.
+/// One copy of a shard. Whatever a method stores must be durable when it returns. After an error
+/// the copy is not used again.
 pub trait ReplicaLog {
     /// The id that [`new_data_id`] gave this copy when it was created.
     fn data_id(&self) -> DataId;
@@ -42,7 +42,8 @@ pub trait ReplicaLog {
     fn begin(&mut self, token: FencingToken) -> io::Result<()>;
 
     /// Replaces all keys in `slots` by those of `from`, by writes that followers copy. The offset
-    /// must rise, even if there are no keys.
+    /// must rise, even if there are no keys. The node answers no poll meanwhile, so for large
+    /// shards link files instead of copying keys.
     ///
     /// # Errors
     /// If the disk fails.

@@ -37,11 +37,11 @@ impl Table {
     }
 }
 
-/// The routes of a set's shards, kept up to date in the background. Look-ups never wait, and while no
-/// server answers they return the last known routes. Clones share one watch.
+/// The routes of a set's shards, kept up to date in the background. Look-ups never wait, and while
+/// no server answers they return the last known routes. Clones share one watch.
 ///
-/// A route may be out of date: if its leader refuses a key, wait for [`changed`](Self::changed), but
-/// not for long, and try again.
+/// A route may be out of date: if its leader refuses a key, wait for [`changed`](Self::changed),
+/// but not for long, and try again.
 #[derive(Clone, Debug)]
 pub struct Router {
     table: watch::Receiver<Table>,

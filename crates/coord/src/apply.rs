@@ -168,7 +168,10 @@ impl State {
                 group,
                 spec,
                 expected,
-            } => self.update_group(cx, group, spec, *expected),
+            } => {
+                self.check_policy_of_shard(group, spec)?;
+                self.update_group(cx, group, spec, *expected)
+            }
             Command::DeleteGroup { group, expected } => self.delete_group(cx, group, *expected),
             Command::Contend { session, groups } => {
                 self.contend(cx, &envelope.principal, *session, groups)

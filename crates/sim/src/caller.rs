@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use quorate_consensus::Configuration;
 use quorate_coord::kv::Range;
-use quorate_coord::{Command, Outcome, Rejection, Reply, RequestKey};
+use quorate_coord::{Command, NodeSpec, Outcome, Rejection, Reply, RequestKey};
 use quorate_replica::{Request, Response};
 use quorate_types::{
-    DeposeQuorum, ElectionPolicy, GroupSpec, LogIndex, NodeAdmission, OverduePolicy, ReplicaId,
-    RequestId, Revision, SessionKey, TraceId, TransferMode,
+    DeposeQuorum, ElectionPolicy, GroupSpec, LogIndex, NodeAdmission, NodeName, OverduePolicy,
+    ReplicaId, RequestId, Revision, SessionKey, TraceId, TransferMode,
 };
 
 use crate::checkers::Violation;
@@ -385,10 +385,15 @@ impl World {
                 prefix: String::new(),
                 moves_max: self.random.u32(1..20),
             },
-            9..=10 => Command::OpenSession {
-                ttl_ms: self.random.u64(200..2_000),
-                node: None,
-            },
+            9..=10 => {
+                let ttl_ms = self.random.u64(200..2_000);
+                // Users compete for a name that no simulated node needs.
+                let node = (self.setup.is_guarded && ttl_ms.is_multiple_of(2)).then(|| NodeSpec {
+                    name: NodeName::new("visitor").expect("a short name"),
+                    ..self.nodes[0].spec.clone()
+                });
+                Command::OpenSession { ttl_ms, node }
+            }
             11 if self.random.u8(..4) == 0 => {
                 let to = replica_id(self.random.usize(..self.servers.len()));
                 let to = self.random.bool().then_some(to);
@@ -475,7 +480,12 @@ impl World {
             .get(&group)
             .copied()
             .unwrap_or(Known::Gone);
-        let spec = self.draw_spec(caller);
+        let mut spec = self.draw_spec(caller);
+        // Another policy could wait for approvals, and take effect behind the only writer's back.
+        let current = self.checkers.full.state().group(&name);
+        if let Some(current) = current.filter(|_| self.setup.is_guarded) {
+            spec.policy = current.spec.policy;
+        }
         match known {
             Known::Gone => Command::CreateGroups {
                 groups: vec![(name, spec)],

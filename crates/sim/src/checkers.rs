@@ -45,6 +45,7 @@ pub mod lifecycle_follows_table;
 pub mod logs_agree;
 pub mod memberships_meet;
 pub mod moves_and_operations_end;
+pub mod names_have_one_owner;
 pub mod polls_are_answered;
 pub mod reads_are_linearizable;
 pub mod relayed_messages_end;
@@ -128,6 +129,8 @@ pub struct Checkers {
     pub effects: commands_take_effect::Effects,
     /// Access control.
     pub roles: roles_are_obeyed::Roles,
+    /// Access control, for the names of nodes.
+    pub names: names_have_one_owner::Names,
     /// Access control, where a change needs more than one person.
     pub approvals: approvals_are_needed::Approvals,
     /// The record.
@@ -271,6 +274,10 @@ impl Checkers {
                 }
                 _ => Ok(()),
             },
+            match (envelope, decided) {
+                (Some(envelope), Some(outcome)) => self.names.on_committed(envelope, outcome),
+                _ => Ok(()),
+            },
             self.best.on_committed(entry, &before, state),
             self.settled.on_committed(entry, &before, state),
             self.spread
@@ -289,7 +296,7 @@ impl Checkers {
             self.replicas
                 .on_committed(entry, envelope.map(|it| &it.command), &before, state),
             self.positions.on_committed(entry, state),
-            self.polls.on_committed(entry, &before, state),
+            self.polls.on_committed(entry, state),
             key_space,
             answers,
         ];
@@ -393,6 +400,7 @@ impl Checkers {
                 "moves_and_operations_end: shards across a raise",
                 self.endings.shards_at_raise,
             ),
+            ("names_have_one_owner", self.names.refused),
             ("polls_are_answered", self.polls.checked),
             ("reads_are_linearizable", self.reads.checked),
             ("relayed_messages_end", self.relayed.checked),

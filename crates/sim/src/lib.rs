@@ -28,6 +28,7 @@ mod operator;
 pub mod options;
 mod planners;
 pub mod plant;
+mod poll_answers;
 pub mod rebuild;
 pub mod reference;
 mod releases;

@@ -32,10 +32,11 @@ const TTL_MS: u64 = 600;
 pub type Counts = BTreeMap<&'static str, u64>;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 8] = [
+pub const EXPECTED: [&str; 9] = [
     "writes acknowledged",
     "writes found at later leaders",
     "copies deleted",
+    "garbage removed",
     "disks wiped",
     "replica sets changed",
     "shards split",

@@ -88,6 +88,7 @@ pub(crate) fn sentence(message: &M) -> String {
             "this needs a blocked poll that all contenders have answered, and no change since you looked"
                 .into()
         }
+        M::PolicyOfSet => "its policy is that of its set; use `quorate shards change`".into(),
         M::AcceptLoss { name } => format!("accept the loss of writes in {name:?}"),
         M::ReleaseName { node } => format!("release the name {node:?}"),
         M::SingleSlot => "it has a single slot".into(),

@@ -79,6 +79,7 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::ReplicasStillLoad
         | M::SetRestored
         | M::NoLossToAccept
+        | M::PolicyOfSet
         | M::AcceptLoss { .. }
         | M::ReleaseName { .. } => String::new(),
         M::SingleSlot => "it has a single slot".into(),

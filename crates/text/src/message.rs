@@ -344,6 +344,7 @@ pub enum Message {
     ReleaseName {
         node: NodeName,
     },
+    PolicyOfSet,
 }
 
 /// How an attempt at a step of an operation ended.

@@ -149,8 +149,8 @@ number! {
 }
 
 wide_id! {
-    /// Identifies one copy of a shard. A node draws it at random when it creates the copy, and stores
-    /// it with the data, so a wiped disk loses it.
+    /// Identifies one copy of a shard. A node draws it at random when it creates the copy, and
+    /// stores it with the data, so a wiped disk loses it.
     DataId(u64), "16"
 }
 wide_id! {

@@ -58,8 +58,8 @@ enum Verb {
 struct RestoreArgs {
     /// The snapshot.
     file: PathBuf,
-    /// Epoch of the new cluster; by default the snapshot's plus one. To restore a snapshot again,
-    /// choose a higher one.
+    /// Epoch of the new cluster; by default the snapshot's plus one. If any restore has used
+    /// that epoch already, choose a higher one.
     #[arg(long, value_name = "NUMBER")]
     epoch: Option<u64>,
     /// Longest session TTL that a node may have used since the snapshot. No node leads until it has

@@ -1,5 +1,5 @@
-//! `quorate demo store`: a small sharded database goes through faults and routine work, while writers
-//! check that nothing is lost.
+//! `quorate demo store`: a small sharded database goes through faults and routine work, while
+//! writers check that nothing is lost.
 
 mod check;
 mod link;
@@ -60,7 +60,8 @@ impl StoreNodeArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct StoreArgs {
-    /// Instead of the usual steps, give random orders and inject faults for this long, such as `20m`.
+    /// Instead of the usual steps, give random orders and inject faults for this long, such as
+    /// `20m`.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     soak: Option<Duration>,
 }

@@ -541,3 +541,73 @@ fn the_node_whose_command_prints_the_newest_position_leads() {
         notes(&nodes[1].notes).first().and_then(|it| leads(it))
     });
 }
+
+#[test]
+fn handover_to_a_node_that_stays_behind_is_not_reported_as_done() {
+    let cluster = Cluster::start();
+    let create = [
+        "group",
+        "create",
+        "db",
+        "--policy",
+        "freshest",
+        "--answers-min",
+        "2",
+    ];
+    cluster.run(&create).ok();
+    let start = |name, position| {
+        Contender::start(
+            &cluster,
+            name,
+            &["--position-command", position],
+            "db",
+            NOTING,
+        )
+    };
+    let nodes = [start("a", "echo 100"), start("b", "echo 50")];
+    nodes[0].wait_leads();
+    for order in [["group", "transfer", "db"], ["node", "drain", "a"]] {
+        let mut command = cluster.quorate(&order);
+        run(command.args(["--timeout", "3s"])).fails(1, "after");
+    }
+    assert_eq!(notes(&nodes[1].notes), [""; 0]);
+}
+
+#[test]
+fn servers_that_start_from_empty_disks_do_not_give_a_node_the_session_of_another() {
+    let mut cluster = Cluster::start();
+    let contend = |cluster: &Cluster, name| {
+        let words = [
+            "contend", "--create", "--ttl", "60s", "--name", name, "db", "--", "sleep", "60",
+        ];
+        Process::spawn(
+            cluster
+                .quorate(&words)
+                .stdout(Stdio::null())
+                .stderr(Stdio::null()),
+        )
+    };
+    let wait_listed = |cluster: &Cluster, name: &str| {
+        eventually("the node has a session", || {
+            cluster
+                .run(&["node", "list"])
+                .ok()
+                .contains(name)
+                .then_some(())
+        });
+    };
+    let old = contend(&cluster, "old-node");
+    wait_listed(&cluster, "old-node");
+    old.signal(Signal::STOP);
+    for n in 0..3 {
+        cluster.kill_server(n);
+        std::fs::remove_dir_all(cluster.data_dir(n)).unwrap();
+    }
+    (0..3).for_each(|n| cluster.start_server(n));
+    cluster.wait_ready();
+    let _new = contend(&cluster, "new-node");
+    wait_listed(&cluster, "new-node");
+    cluster.run(&["group", "wait", "db"]).ok();
+    old.signal(Signal::CONT);
+    wait_listed(&cluster, "old-node");
+}

@@ -10,8 +10,9 @@ use super::Client;
 use crate::error::Error;
 
 impl Client {
-    /// The groups that stay without a leader for lack of data: the one with this name, or the shards
-    /// of the set with this name. It also shows what [`accept_loss`](Self::accept_loss) would do.
+    /// The groups that stay without a leader for lack of data: the one with this name, or the
+    /// shards of the set with this name. It also shows what [`accept_loss`](Self::accept_loss)
+    /// would do.
     ///
     /// # Errors
     /// `Invalid`: there is no such group or set. `Retry`: no server answered in time.
@@ -27,8 +28,8 @@ impl Client {
     /// writes may be lost.** `seen` is the revision of [`blocked_groups`](Self::blocked_groups).
     ///
     /// # Errors
-    /// `Conflict`: none is blocked, or each has had a leader since. `Denied`: it needs the right to a
-    /// forced transfer, or approvals. `Unknown`: it may have been applied.
+    /// `Conflict`: none is blocked, or each has had a leader since. `Denied`: it needs the right to
+    /// a forced transfer, or approvals. `Unknown`: it may have been applied.
     pub async fn accept_loss(&self, name: &GroupName, seen: Revision) -> Result<Moving, Error> {
         let what = format!("accept the loss in {name:?}");
         self.change(&what, |api, mutation, timeout| {

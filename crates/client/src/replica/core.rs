@@ -8,7 +8,7 @@ use std::io;
 
 use quorate_types::{
     Assignment, ContenderSpec, DataPosition, FencingToken, Member, NodeName, PollAnswer,
-    ReplicaReport, ReplicaRole, ReplicaSet, Revision, SetChange, ShardKey, ShardLeader,
+    ReplicaReport, ReplicaRole, ReplicaSet, Revision, SetChange, ShardKey, ShardLeader, Slots,
 };
 
 use super::ReplicaLog;
@@ -23,6 +23,8 @@ struct Lead {
     barrier: Option<(Revision, u64)>,
     /// The version whose slots the other shard has acknowledged.
     given: Option<Revision>,
+    /// How far that shard's followers have got with them, in all.
+    copied: u64,
 }
 
 impl Lead {
@@ -65,6 +67,8 @@ pub struct ReplicaCore<L> {
     lead: Option<Lead>,
     /// The last token under which this copy stopped leading for good.
     stopped: FencingToken,
+    /// The last token under which this copy took slots over.
+    filled: FencingToken,
     /// The tenure that hands over, and its successor.
     handover: Option<(FencingToken, Option<NodeName>)>,
     has_progressed: bool,
@@ -83,6 +87,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
             fence: FencingToken::ZERO,
             lead: None,
             stopped: FencingToken::ZERO,
+            filled: FencingToken::ZERO,
             handover: None,
             has_progressed: false,
             is_caught_up: false,
@@ -147,6 +152,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
             offsets: BTreeMap::new(),
             barrier: None,
             given: None,
+            copied: 0,
         });
         Ok(())
     }
@@ -174,8 +180,8 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         may_follow.then_some(leader)
     }
 
-    /// Lets `store` change the log as the leader with this token says. `end` is that leader's offset.
-    /// Returns false, without calling `store`, if this copy does not follow that leader.
+    /// Lets `store` change the log as the leader with this token says. `end` is that leader's
+    /// offset. Returns false, without calling `store`, if this copy does not follow that leader.
     ///
     /// # Errors
     /// Those of `store`.
@@ -291,7 +297,8 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         }
     }
 
-    /// Writes the keys of the given slots to the receiver once, and notes when that is acknowledged.
+    /// Writes the keys of the given slots to the receiver once, and notes when that is
+    /// acknowledged.
     ///
     /// # Errors
     /// If the disk fails.
@@ -309,12 +316,18 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         let barrier = match lead.barrier {
             Some((of, barrier)) if of == version => barrier,
             _ => {
+                // A merge deletes the giver, so only the receiver can tell a restored cluster.
+                receiver.store_version(version)?;
+                receiver.filled = *token;
                 receiver.log.take_slots(*slots, &self.log)?;
                 lead.barrier
                     .insert((version, receiver.log.position().offset))
                     .1
             }
         };
+        let offsets = receiver.lead.iter().flat_map(|it| it.offsets.values());
+        let copied = offsets.fold(0, |sum, at| barrier.min(*at).wrapping_add(sum));
+        self.has_progressed |= std::mem::replace(&mut lead.copied, copied) != copied;
         if receiver
             .acknowledged()
             .is_some_and(|it| it.offset >= barrier)
@@ -322,6 +335,30 @@ impl<L: ReplicaLog> ReplicaCore<L> {
             lead.given = Some(version);
         }
         Ok(())
+    }
+
+    fn store_version(&mut self, version: Revision) -> io::Result<()> {
+        match self.log.confirmed() < version {
+            true => self.log.store_confirmed(version),
+            false => Ok(()),
+        }
+    }
+
+    /// Lets `remove` delete all keys outside the given slots, if this copy leads and may do so.
+    /// Returns whether it ran.
+    ///
+    /// # Errors
+    /// Those of `remove`.
+    pub fn remove_garbage(
+        &mut self,
+        remove: impl FnOnce(&mut L, Slots) -> io::Result<()>,
+    ) -> io::Result<bool> {
+        // A merge may have finished before the assignment with the new slots arrives.
+        let may_remove = self.token().is_some_and(|token| token != self.filled);
+        match self.assignment.as_ref().filter(|_| may_remove) {
+            Some(assignment) => remove(&mut self.log, assignment.slots).map(|()| true),
+            None => Ok(false),
+        }
     }
 
     /// Whether the leader may confirm the pending change.
@@ -376,23 +413,22 @@ impl<L: ReplicaLog> ReplicaCore<L> {
             return Ok(None);
         }
         let version = assignment.version;
-        if self.log.confirmed() < version {
-            self.log.store_confirmed(version)?;
-        }
+        self.store_version(version)?;
         self.reported.confirm = true;
         Ok(Some(ReplicaReport::Confirm { shard, version }))
     }
 
-    /// A report that the copy has got further since the last call. Call it every ten seconds.
+    /// A report that a load, split or merge has got further. Call it every ten seconds.
     pub fn take_progress(&mut self) -> Option<ReplicaReport> {
+        // If the servers refused this node, the cause may be gone.
+        self.reported.stand = false;
         let has_progressed = std::mem::take(&mut self.has_progressed);
         let assignment = self.assignment.as_ref()?;
-        (has_progressed && assignment.role == ReplicaRole::Loading).then(|| {
-            ReplicaReport::Progress {
-                shard: assignment.shard.clone(),
-                data: self.member.data,
-                is_loaded: self.is_caught_up,
-            }
+        let is_awaited = assignment.role == ReplicaRole::Loading || self.receiver().is_some();
+        (has_progressed && is_awaited).then(|| ReplicaReport::Progress {
+            shard: assignment.shard.clone(),
+            data: self.member.data,
+            is_loaded: self.is_caught_up,
         })
     }
 }

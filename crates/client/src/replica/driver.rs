@@ -278,6 +278,7 @@ impl<S: ReplicaStorage> Driver<S> {
         self.dirty.extend(self.givers.values().cloned());
         if Instant::now() >= self.progress_at {
             self.progress_at = Instant::now() + PROGRESS_INTERVAL;
+            self.dirty.extend(self.assigned.keys().cloned());
             for replica in self.assigned.values() {
                 let progress = replica.lock().core.take_progress();
                 progress.into_iter().for_each(|it| self.report(it));

@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use quorate_types::{
     Assignment, DataPosition, FencingToken, Member, NodeName, ReplicaRole, ShardKey, ShardLeader,
+    Slots,
 };
 use tokio::sync::{mpsc, watch};
 
@@ -28,11 +29,12 @@ impl<L: ReplicaLog> Locked<L> {
 }
 
 /// One copy of a shard. It guards the log with a lock, which each method holds while its closure
-/// runs: so a poll is never answered in the middle of a write.
+/// runs: so a poll is never answered in the middle of a write. Any method may thus wait for the
+/// disk. Keep them off the runtime that runs the host, or its session may expire.
 ///
 /// A leader serves clients by [`write`](Self::write) and [`read`](Self::read), each followed by
-/// [`acknowledged`](Self::acknowledged), and followers by [`serve_follower`](Self::serve_follower). A
-/// follower copies from its [`source`](Self::source) by [`follow`](Self::follow).
+/// [`acknowledged`](Self::acknowledged), and followers by [`serve_follower`](Self::serve_follower).
+/// A follower copies from its [`source`](Self::source) by [`follow`](Self::follow).
 #[derive(Debug)]
 pub struct Replica<L> {
     key: ShardKey,
@@ -125,6 +127,21 @@ impl<L: ReplicaLog> Replica<L> {
         written
     }
 
+    /// Runs `remove` if this node leads, and may delete the keys that a split or a merge has left
+    /// behind. `remove` gets the slots to keep, and deletes by writes that followers copy. Returns
+    /// whether it ran.
+    ///
+    /// # Errors
+    /// Those of `remove`. Stop the node then.
+    pub fn remove_garbage(
+        &self,
+        remove: impl FnOnce(&mut L, Slots) -> io::Result<()>,
+    ) -> io::Result<bool> {
+        let removed = self.lock().core.remove_garbage(remove);
+        self.notify();
+        removed
+    }
+
     /// Runs `get` if this node leads and serves the slot. The value may include writes that could
     /// still be lost, so wait until the returned position is acknowledged.
     pub fn read<T>(&self, slot: u32, get: impl FnOnce(&L) -> T) -> Option<(T, DataPosition)> {
@@ -138,8 +155,9 @@ impl<L: ReplicaLog> Replica<L> {
         self.lock().core.acknowledged()
     }
 
-    /// Waits until enough replicas have a position. False if this node stops leading first: then the
-    /// write may or may not survive. Without enough followers it waits for ever, so use a timeout.
+    /// Waits until enough replicas have a position. False if this node stops leading first: then
+    /// the write may or may not survive. Without enough followers it waits for ever, so use a
+    /// timeout.
     pub async fn acknowledged(&self, position: DataPosition) -> bool {
         let mut changes = self.changes();
         loop {
@@ -207,7 +225,8 @@ impl<L: ReplicaLog> Replica<L> {
         self.lock().core.token()
     }
 
-    /// Runs work that leaves the position as it is, such as a compaction. `None` if the copy is closed.
+    /// Runs work that leaves the position as it is, such as a compaction. `None` if the copy is
+    /// closed.
     pub fn maintain<T>(&self, work: impl FnOnce(&mut L) -> T) -> Option<T> {
         let mut locked = self.lock();
         (!locked.is_closed).then(|| work(locked.core.log_mut()))

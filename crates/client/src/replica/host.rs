@@ -130,8 +130,8 @@ impl<S: ReplicaStorage> ReplicaHost<S> {
     ///
     /// # Errors
     /// `Storage`: the disk failed. `Invalid`: there is no such set, or the cluster is below feature
-    /// level 3. `Conflict`: nodes without replica sets host the set. `Denied`: the caller lacks the role
-    /// `node`, or the node's name is another user's.
+    /// level 3. `Conflict`: nodes without replica sets host the set. `Denied`: the caller lacks the
+    /// role `node`, or the node's name is another user's.
     pub async fn run(
         &self,
         client: &Client,

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
-use quorate_types::{ClusterId, DriftBound, RequestId};
+use quorate_types::{ClusterId, DriftBound, NodeName, RequestId};
 use quorate_wire::ApiClient;
 use quorate_wire::api::{
     ApiError, ApiErrorKind, ApiStream, CONTRACT, NodeDown, NodeUp, SessionDown, SessionKey,
@@ -39,6 +39,8 @@ struct Stream {
     down: ApiStream<SessionDown>,
     /// The server's bound on clock rates, if it tells.
     drift: Option<DriftBound>,
+    /// The session's node, according to a server that tells its `drift`.
+    node: Option<NodeName>,
 }
 
 type Connecting = Pin<Box<dyn Future<Output = Result<(Stream, Opened), ApiError>> + Send>>;
@@ -342,6 +344,12 @@ impl Driver {
             );
             return self.on_refused(ApiError::new(ApiErrorKind::Internal, message));
         }
+        let own = self.options.node.as_ref().map(|it| &it.name);
+        if stream.drift.is_some() && stream.node.as_ref() != own {
+            // Servers that start again from empty disks give out the same keys.
+            let message = "the session's key belongs to another node";
+            return self.on_refused(ApiError::new(ApiErrorKind::UnknownSession, message));
+        }
         let (address, _) = self.client.server(self.at);
         tracing::debug!(
             server = address,
@@ -555,9 +563,9 @@ async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiE
     up.try_send(hello).expect("a new channel has room");
     let mut down = api.session(ReceiverStream::new(up_rx)).await?;
     let first = down.next().await;
-    let drift = match &first {
-        Some(Ok(SessionDown::Opened(_, drift))) => Some(*drift),
-        _ => None,
+    let (drift, node) = match &first {
+        Some(Ok(SessionDown::Opened(_, drift, node))) => (Some(*drift), node.clone()),
+        _ => (None, None),
     };
     match first.and_then(|it| it.map(SessionDown::into_plain).transpose()) {
         Some(Ok(NodeDown::Opened {
@@ -572,7 +580,12 @@ async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiE
                 Duration::from_millis(ttl_ms_min_safe),
             );
             Ok((
-                Stream { up, down, drift },
+                Stream {
+                    up,
+                    down,
+                    drift,
+                    node,
+                },
                 Opened {
                     session,
                     ttl,

@@ -104,8 +104,8 @@ pub enum SessionEvent {
         /// The order.
         directive: ReplicaDirective,
     },
-    /// After a reconnect: all assignments, and the deletions that were not reported. A shard that is
-    /// missing here is no longer hosted, but its data stays.
+    /// After a reconnect: all assignments, and the deletions that were not reported. A shard that
+    /// is missing here is no longer hosted, but its data stays.
     ReplicaStanding {
         /// The orders.
         directives: Vec<ReplicaDirective>,

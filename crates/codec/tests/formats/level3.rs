@@ -114,7 +114,7 @@ pub(crate) fn commands() -> Vec<Command> {
 }
 
 fn reports(shard: ShardKey, tenure: TenureId) -> Vec<ReplicaReport> {
-    let (data, token) = (DataId(0xd47a), FencingToken(8));
+    let (data, token) = (DataId(0xd47a), FencingToken(1));
     vec![
         ReplicaReport::Stand {
             shard: shard.clone(),

@@ -235,6 +235,14 @@ impl State {
         }
         match (&envelope.command, envelope.command.needs()) {
             (Command::Auth { .. }, _) => Some((Action::ChangeAccess, "")),
+            // Another policy could elect a stale node, as accepting a loss does.
+            (Command::UpdateGroup { group, spec, .. }, _)
+                if self.has_planners()
+                    && (self.group(group))
+                        .is_some_and(|it| it.is_freshest() && it.spec.policy != spec.policy) =>
+            {
+                Some((Action::ForcedTransfer, group.as_str()))
+            }
             (_, Needs::Right(action, on)) => Some((action, on)),
             (_, Needs::Session(session)) if self.is_of_another(&envelope.principal, session) => {
                 Some((Action::RevokeSession, ""))

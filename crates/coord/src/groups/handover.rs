@@ -1,6 +1,6 @@
 //! Handovers: choosing the successor, draining, calling off, and electing it on the release.
 
-use quorate_types::{Cause, DirectiveKind, NodeName, Phase, SessionId};
+use quorate_types::{Cause, DirectiveKind, GroupSpec, NodeName, Phase, SessionId};
 
 use crate::context::Context;
 use crate::groups::GroupId;
@@ -22,6 +22,10 @@ pub(crate) enum Retry {
 
 /// Shortest pause before a failed handover is tried again, in milliseconds.
 const RETRY_MS_MIN: u64 = 1_000;
+
+fn retry_pause_ms(spec: &GroupSpec) -> u64 {
+    spec.handover_deadline_ms.max(RETRY_MS_MIN)
+}
 
 impl State {
     /// Settles an active group: starts its pending handover, or records who outranks the holder.
@@ -195,7 +199,7 @@ impl State {
         // It would be ordered again at once.
         let merges = self.merges(id);
         self.transition(cx, id, Phase::Active, cause, |group| {
-            let pause = group.spec.handover_deadline_ms.max(RETRY_MS_MIN);
+            let pause = retry_pause_ms(&group.spec);
             // No voluntary handover right after a failed attempt, or leadership would oscillate.
             let calm = now.plus_ms(group.spec.minimum_tenure_ms.max(pause));
             group.calm_until = group.calm_until.max(calm);
@@ -233,8 +237,7 @@ impl State {
     /// its data, and can only catch up meanwhile.
     pub(super) fn pause_handover_from(&mut self, id: GroupId, winner: &NodeName) {
         let group = self.by_id(id);
-        let pause = group.spec.handover_deadline_ms.max(RETRY_MS_MIN);
-        let until = self.cluster_time.plus_ms(pause);
+        let until = self.cluster_time.plus_ms(retry_pause_ms(&group.spec));
         let from = group.pending.as_ref().and_then(|it| it.from.as_ref());
         if self.has_planners() && from == Some(winner) {
             self.edit(id, |group| {
@@ -250,13 +253,8 @@ impl State {
     /// Whether only a poll can tell that the successor lacks nothing. Its `Ready` may be older than
     /// the last writes of a holder that named no position.
     fn needs_poll_after_release(&self, group: &Group) -> bool {
-        let last = group.holder_last.as_ref();
-        let can_tell = last.is_some_and(|it| self.standing_for(group.id, it).is_some());
         self.has_replica_set(group.id)
-            || self.has_planners()
-                && self.is_polled(group)
-                && !group.has_complete_release()
-                && can_tell
+            || self.has_planners() && group.is_freshest() && !group.has_complete_release()
     }
 
     /// Elects the successor after the release. False if it cannot lead, or must be polled.
@@ -280,7 +278,8 @@ impl State {
         if group.is_freshest() && group.required.is_none() && !is_ready {
             return false; // The position that it must reach is unknown: poll.
         }
-        // A shard's successor that has named a position must reach the released one, whatever the policy.
+        // A shard's successor that has named a position must reach the released one, whatever the
+        // policy.
         let has_position = self.has_planners() && self.is_shard(id) && heir.ready.is_some();
         let prepares = !is_ready && (group.is_prepared_for() || has_position);
         let Ok(bid) = self.bid(group, heir.session, contender, prepares) else {

@@ -1,5 +1,5 @@
-//! The way out of a blocked poll: an operator accepts that writes may be lost, and the contender with
-//! the newest remaining data leads.
+//! The way out of a blocked poll: an operator accepts that writes may be lost, and the contender
+//! with the newest remaining data leads.
 
 use quorate_text::Message;
 use quorate_types::{DataPosition, GroupName, NodeName, Phase, Revision};
@@ -57,10 +57,11 @@ impl State {
         self.decide_poll(group, true).err()
     }
 
-    /// The electable contender with the highest answer, whether or not that counts as a vote. There is
-    /// none before all have answered: the first answer of a round may be of an empty disk.
+    /// The electable contender with the highest answer, whether or not that counts as a vote. There
+    /// is none before all have answered: the first answer of a round may be of an empty disk.
     fn survivor(&self, group: &Group) -> Option<(Bid, DataPosition)> {
         let tally = Some(self.tally(group, true)).filter(|it| it.silent.is_empty())?;
+        self.check_tokens(group, &tally).ok()?;
         let bids = tally.answers.iter().filter_map(|answer| {
             let bid = self.bid_for_its_data(group, answer.session)?;
             Some((bid, answer.full.position))
@@ -72,8 +73,8 @@ impl State {
         Some((bid, highest))
     }
 
-    /// Elects the survivor of each blocked group that has had no leader, and lost no contender, since
-    /// the revision `seen`. So an approval that comes late cannot accept a greater loss.
+    /// Elects the survivor of each blocked group that has had no leader, and lost no contender,
+    /// since the revision `seen`. So an approval that comes late cannot accept a greater loss.
     pub(crate) fn accept_loss(
         &mut self,
         cx: &mut Context<'_>,

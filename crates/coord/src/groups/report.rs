@@ -85,7 +85,9 @@ impl State {
             Report::Failed => self.report_failed(cx, id, key, is_holder, is_successor),
             // Applies even if the handover was called off: belief has ended (protocol, section 3).
             Report::Released { position } if is_holder => {
-                self.end_tenure(cx, id, Cause::Released, position);
+                // It has no token, so a deposed leader's longer tail would seem to have reached it.
+                let has_tokens = self.poll_memory(id).is_some_and(|it| it.has_tokens);
+                self.end_tenure(cx, id, Cause::Released, position.filter(|_| !has_tokens));
                 Ok(())
             }
             Report::Released { .. } => Err(wrong_phase(group, Message::CannotRelease)),
@@ -137,10 +139,13 @@ impl State {
         let group = self.group(&tenure.group);
         let group = group.filter(|it| it.tenure_key().as_ref() == Some(tenure));
         if let Some(id) = group.map(|it| it.id)
-            && self.may_answer_for(id, key, answer.data)
+            && let Some(node) = self.live(key).and_then(|it| it.node.as_ref())
+            && self.may_answer_for(id, node, answer.data)
             && (self.report_polled(cx, id, key, Position(answer.position.offset))).is_ok()
         {
-            self.poll_memory_mut(id).answers.push((key.id, answer));
+            let memory = self.poll_memory_mut(id);
+            memory.answers.push((key.id, answer));
+            (memory.has_tokens, memory.has_seen_data) = (true, true);
         }
     }
 

@@ -257,6 +257,7 @@ impl State {
                 self.groups.by_id.remove(id);
                 self.forget_polls(id);
             } else {
+                self.note_voters(id);
                 let mut body = GroupBody::clone(&group.body);
                 void(&mut body, created);
                 // A new incarnation, so that no tenure of the lost history is taken for one of this

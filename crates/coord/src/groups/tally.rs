@@ -2,8 +2,8 @@
 //! data (docs/groups.md#who-must-answer-a-poll).
 
 use quorate_types::{
-    DataPosition, ElectionPolicy, FencingToken, Member, NodeName, Phase, PollAnswer, ReplicaSet,
-    Revision, SessionId,
+    DataPosition, ElectionPolicy, FencingToken, Member, NodeAdmission, NodeName, Phase, PollAnswer,
+    ReplicaSet, Revision, SessionId,
 };
 
 use super::elect::{Bid, best};
@@ -16,7 +16,7 @@ pub(crate) enum Electorate<'a> {
     /// The members of a replica set.
     Members {
         set: &'a ReplicaSet,
-        /// The last winner has every acknowledged write, so its answer is enough.
+        /// While its session lasts, the last winner has every acknowledged write.
         last_winner: Option<&'a Member>,
         /// The version that a restore brought back. The set may have changed after it.
         restored: Option<Revision>,
@@ -56,8 +56,14 @@ pub enum PollBlock {
     ChangedAfterSnapshot(NodeName),
     /// The shard had no copies yet in the restored snapshot, so any node may have its data.
     NewAtSnapshot,
+    /// This node's copy has a token that the cluster has not reached, so no copy could join a
+    /// tenure.
+    TokenAhead(NodeName),
+    /// This node's answer has no token, but a higher offset than the highest one with a token.
+    TokenMissing(NodeName),
 }
 
+#[derive(Clone)]
 pub(super) struct Answer {
     pub(super) session: SessionId,
     pub(super) node: NodeName,
@@ -71,6 +77,7 @@ impl Answer {
 }
 
 /// A poll as it stands.
+#[derive(Clone)]
 pub(super) struct Tally {
     pub(super) answers: Vec<Answer>,
     pub(super) silent: Vec<NodeName>,
@@ -90,6 +97,16 @@ impl Tally {
 
     fn has_answer(&self, node: &NodeName) -> bool {
         self.answers.iter().any(|it| it.node == *node)
+    }
+
+    /// A node that does not report tokens yet may have the newest data.
+    fn check_comparable(&self) -> Result<(), PollBlock> {
+        let offset = self.highest().offset;
+        let is_longer = |at: DataPosition| at.token == FencingToken::ZERO && at.offset > offset;
+        match self.answers.iter().find(|it| is_longer(it.full.position)) {
+            Some(answer) => Err(PollBlock::TokenMissing(answer.node.clone())),
+            None => Ok(()),
+        }
     }
 
     /// Waits for all contenders, but only until the deadline.
@@ -223,7 +240,11 @@ impl State {
             let Some(node) = self.session(*session).and_then(|it| it.node.clone()) else {
                 continue;
             };
-            let Some(position) = position else {
+            let found = full.iter().find(|(by, _)| by == session);
+            // An answer is void once its copy is lost.
+            let is_void =
+                found.is_some_and(|(_, it)| !self.may_answer_for(group.id, &node, it.data));
+            let Some(position) = position.filter(|_| !is_void) else {
                 tally.silent.push(node);
                 continue;
             };
@@ -231,7 +252,6 @@ impl State {
                 token: FencingToken::ZERO,
                 offset: position.0,
             });
-            let found = full.iter().find(|(by, _)| by == session);
             tally.answers.push(Answer {
                 session: *session,
                 node,
@@ -263,10 +283,12 @@ impl State {
         is_overdue: bool,
     ) -> Result<(Bid, Criterion), PollBlock> {
         let mut tally = self.tally(group, is_overdue);
+        self.check_tokens(group, &tally)?;
         let mut released = group.required.map(|it| it.0);
         match self.electorate(group) {
             Electorate::Nodes { voters, spare } => {
                 tally.count_nodes(group, self.poll_memory(group.id), &voters, spare)?;
+                tally.check_comparable()?;
             }
             Electorate::Unknown => return Err(PollBlock::NewAtSnapshot),
             Electorate::Founders(nodes) => {
@@ -280,6 +302,12 @@ impl State {
             } => {
                 tally.count_members(set, last_winner, restored)?;
                 released = None;
+                if restored.is_none()
+                    && let Some(last) = last_winner.filter(|it| self.is_unwanted(group, &it.node))
+                    && let Some(elected) = self.elect_without(group, &tally, set, last)?
+                {
+                    return Ok(elected);
+                }
             }
         }
         if (released.is_none() || !group.has_complete_release())
@@ -292,6 +320,58 @@ impl State {
             return Err(PollBlock::Silent(tally.silent));
         }
         self.choose_fresh(group, &tally, released)
+    }
+
+    /// Whether a node has failed as the leader, or is not to lead.
+    fn is_unwanted(&self, group: &Group, node: &NodeName) -> bool {
+        let pending = group.pending.as_ref();
+        let is_closed = (self.node(node)).is_some_and(|it| it.admission != NodeAdmission::Open);
+        pending.is_none_or(|it| it.to.as_ref() != Some(node))
+            && (is_closed
+                || group.cooldown(node).is_some()
+                || pending.is_some_and(|it| it.from.as_ref() == Some(node)))
+    }
+
+    /// The winner among the other members, if they are enough without the last leader. A leader
+    /// that is cut off from its followers is always ahead, but only by writes that nobody
+    /// acknowledged.
+    fn elect_without(
+        &self,
+        group: &Group,
+        tally: &Tally,
+        set: &ReplicaSet,
+        last: &Member,
+    ) -> Result<Option<(Bid, Criterion)>, PollBlock> {
+        let mut others = tally.clone();
+        others.answers.retain(|it| !it.is_of(last));
+        others
+            .silent
+            .retain(|it| *it != last.node && set.member_on(it).is_some());
+        if others.answers.len() < set.answers_needed() {
+            if others.answers.len() + others.silent.len() >= set.answers_needed() {
+                others.await_others()?;
+            }
+            return Ok(None);
+        }
+        if let Some(heir) = self.awaited_heir(group, &others)? {
+            return Ok(Some(heir));
+        }
+        let reached = |session| {
+            others
+                .position(session)
+                .filter(|at| *at == others.highest())
+        };
+        Ok(self.freshest(group, false, reached))
+    }
+
+    /// Notices a restore that reused an epoch. Other groups may answer with tokens of their own.
+    pub(super) fn check_tokens(&self, group: &Group, tally: &Tally) -> Result<(), PollBlock> {
+        let mut answers = tally.answers.iter();
+        let ahead = answers.find(|it| it.full.position.token > group.token_last);
+        match ahead.filter(|_| self.has_replica_set(group.id)) {
+            Some(answer) => Err(PollBlock::TokenAhead(answer.node.clone())),
+            None => Ok(()),
+        }
     }
 
     /// The successor that a handover chose, if it has the newest data. It and an operator's choice
@@ -313,8 +393,8 @@ impl State {
         Ok(found.map(|bid| (bid, Criterion::Succession)))
     }
 
-    /// The best contender that lacks nothing. The highest answer is a floor, whoever gave it: if only
-    /// a cordoned or draining node has the data, it leads until another has caught up.
+    /// The best contender that lacks nothing. The highest answer is a floor, whoever gave it: if
+    /// only a cordoned or draining node has the data, it leads until another has caught up.
     fn choose_fresh(
         &self,
         group: &Group,

@@ -32,8 +32,10 @@ pub(super) struct PollMemory {
     pub(super) heir: Option<NodeName>,
     /// When a leader's tenure last ended, or a contender left a poll.
     pub(super) changed: Revision,
-    /// Whether a poll ever had an answer above 0.
+    /// Whether the nodes keep positions: a poll had a full answer, or one above 0.
     pub(super) has_seen_data: bool,
+    /// Whether a node ever gave a full answer, which can have a token.
+    pub(super) has_tokens: bool,
     /// When the last voter whose place a newcomer took was seen.
     displaced_at: Option<ClusterTime>,
 }
@@ -107,7 +109,8 @@ impl State {
         }
     }
 
-    /// Records the contenders of a led group. Call it before one leaves, and before the tenure ends.
+    /// Records the contenders of a led group. Call it before one leaves, and before the tenure
+    /// ends.
     pub(super) fn note_voters(&mut self, id: GroupId) {
         let group = self.by_id(id);
         let tenure = group.tenure.as_ref();

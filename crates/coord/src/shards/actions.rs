@@ -173,8 +173,9 @@ impl State {
         true
     }
 
-    /// The nodes whose copies must not simply be dropped, however incomplete: members, those about to
-    /// become one, and all while the shard has no leader that is known to have its data.
+    /// The nodes whose copies must not simply be dropped, however incomplete: members, those about
+    /// to become one, those of nodes that have just returned, and all while the shard has no leader
+    /// that is known to have its data.
     fn needed_copies(&self, id: GroupId, shard: &Shard) -> Vec<NodeName> {
         let Some(membership) = self.membership_of(id) else {
             return Vec::new();
@@ -188,7 +189,7 @@ impl State {
         };
         let nodes = shard.replicas.iter().map(|it| &it.node);
         nodes
-            .filter(|it| is_unsure || is_named(it))
+            .filter(|it| is_unsure || is_named(it) || self.is_unvouched(id, it))
             .cloned()
             .collect()
     }
@@ -230,8 +231,8 @@ impl State {
                 .all(|node| to.contains(node) || may_lose(node))
     }
 
-    /// Whether a shard must stay on its nodes: it is either side of a merge, or of a split that waits
-    /// for its leader.
+    /// Whether a shard must stay on its nodes: it is either side of a merge, or of a split that
+    /// waits for its leader.
     pub(super) fn is_pinned(&self, id: GroupId, shard: &Shard) -> bool {
         let mut linked = self.shards.index.linked_to(&self.by_id(id).key.name);
         shard.merges_into.is_some()
@@ -264,8 +265,8 @@ impl State {
         }
     }
 
-    /// Whether enough other replicas have caught up and can lead, so that a node may give up its own.
-    /// A restored set gives up none: what it lists may be out of date.
+    /// Whether enough other replicas have caught up and can lead, so that a node may give up its
+    /// own. A restored set gives up none: what it lists may be out of date.
     pub(super) fn has_enough_without(&self, id: GroupId, shard: &Shard, node: &NodeName) -> bool {
         let can_lead = |replica: &&Replica| {
             let is_open = self
@@ -431,11 +432,15 @@ impl State {
             || self.is_giving_over(id);
         let is_due = shard.merges_into.is_some() && is_stuck;
         if is_due {
-            self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);
-            self.drop_change(cx, id);
-            self.edit_shard(cx, id, |shard| shard.merges_into = None);
+            self.call_off_merge(cx, id);
         }
         is_due
+    }
+
+    pub(super) fn call_off_merge(&mut self, cx: &mut Context<'_>, upper: GroupId) {
+        self.request_placement(cx, &self.shards.shards[&upper].set.clone(), Trigger::Hosts);
+        self.drop_change(cx, upper);
+        self.edit_shard(cx, upper, |shard| shard.merges_into = None);
     }
 }
 

@@ -1,5 +1,7 @@
-//! Changes of replica sets and of slots. The planner proposes one at a time, and it takes effect only
-//! when the shard's leader confirms it (docs/replica-sets.md#changing-a-replica-set).
+//! Changes of replica sets and of slots. The planner proposes one at a time, and it takes effect
+//! only when the shard's leader confirms it (docs/replica-sets.md#changing-a-replica-set).
+
+use std::cmp::Ordering;
 
 use quorate_types::{
     Cause, ClusterTime, FencingToken, GroupName, Member, NodeName, Phase, ReplicaSet, Revision,
@@ -8,19 +10,19 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use super::ReplicaPhase;
-use super::health::STUCK_MS;
 use super::requests::Trigger;
 use super::sets::acks_of;
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::state::State;
 
-/// What the planner may propose about a replica set. Positions are encoded: add variants at the end.
+/// What the planner may propose about a replica set. Positions are encoded: add variants at the
+/// end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SetStep {
     /// Makes a node's loaded copy a member, in place of the one that it lost.
     Add(NodeName),
-    /// Takes a surplus replica out of the set.
+    /// Takes a surplus replica out of the set, or has the leader confirm that it is not needed.
     Remove(NodeName),
     /// Adopts the number of acknowledgements from the spec.
     Acks,
@@ -73,16 +75,17 @@ impl State {
     }
 
     /// `acks` follows the spec only once the set has its size, or writes would wait for copies that
-    /// do not exist yet.
+    /// do not exist yet. Until then it rises to a majority of the members.
     fn next_set(&self, id: GroupId, members: Vec<Member>) -> ReplicaSet {
         let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
         let current = self.membership_of(id).map_or(0, |it| it.set.acks);
         let (wanted, size) = (acks_of(spec), spec.replicas as usize);
-        let is_due = match wanted > current {
-            true => members.len() >= size,
-            false => members.len() <= size,
+        let acks = match members.len().cmp(&size) {
+            Ordering::Less if wanted > current => (members.len() as u32 / 2).clamp(current, wanted),
+            Ordering::Greater if wanted < current => current,
+            _ => wanted,
         };
-        ReplicaSet::new(members, if is_due { wanted } else { current })
+        ReplicaSet::new(members, acks)
     }
 
     fn members_except(&self, id: GroupId, node: &NodeName) -> Vec<Member> {
@@ -106,12 +109,15 @@ impl State {
 
     fn without_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
         let shard = &self.shards.shards[&id];
-        self.membership_of(id)?.set.member_on(node)?;
+        let is_member = self.membership_of(id)?.set.member_on(node).is_some();
         let next = self.next_set(id, self.members_except(id, node));
         // A copy that is away or lost only raises the number of answers that a poll needs.
-        let is_dead_weight =
-            !self.stands_as_member(id, node) && next.members.len() > next.acks as usize;
-        let fits = shard.replica_on(node)?.phase == ReplicaPhase::Surplus
+        let is_dead_weight = is_member
+            && !self.stands_as_member(id, node)
+            && next.members.len() > next.acks as usize;
+        // For another copy the set stays the same, and the leader only shows that it is alive.
+        let fits = (is_member || self.is_unvouched(id, node))
+            && shard.replica_on(node)?.phase == ReplicaPhase::Surplus
             && self.leader_of(id) != Some(node)
             && (is_dead_weight || self.has_enough_without(id, shard, node));
         fits.then(|| self.change_to(id, next.members))?
@@ -142,7 +148,9 @@ impl State {
         let (slots, token) = if giver.merges_into.as_ref() == Some(to) {
             let is_united = self.leader_of(other) == self.leader_of(id)
                 && giver.is_hosted()
-                && receiver.is_hosted();
+                && receiver.is_hosted()
+                // Each attempt copies the whole shard.
+                && !self.lacks_copies(other, &self.membership_of(other)?.set);
             (
                 is_united.then_some(giver.slots)?,
                 self.by_id(other).token_last,
@@ -221,11 +229,28 @@ impl State {
         }
     }
 
-    /// When a shard's split or merge is called off: after as long as a node may be away.
+    /// Restarts the time of a split or a merge, because its leader has got further.
+    pub(super) fn note_giving_progress(&mut self, cx: &mut Context<'_>, giver: GroupId) {
+        let now = self.cluster_time;
+        self.edit_membership(cx, giver, |membership| {
+            if let Some((SetChange::Give { .. }, since)) = &mut membership.change {
+                (*since, membership.progressed_at) = (now, now);
+            }
+        });
+    }
+
+    /// When a shard's split or merge is called off.
     pub(super) fn giving_deadline(&self, id: GroupId) -> Option<ClusterTime> {
-        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
         let since = self.membership_of(id)?.progressed_at;
-        Some(since.plus_ms(spec.away_max_ms.max(STUCK_MS)))
+        Some(since.plus_ms(self.progress_timeout_ms(id)))
+    }
+
+    /// The shard that gives slots away in the split that makes this shard, or the merge that ends
+    /// it.
+    pub(super) fn giver_for(&self, id: GroupId) -> Option<GroupId> {
+        let shard = &self.shards.shards[&id];
+        let parent = shard.split_from.as_ref().and_then(|it| self.group_id(it));
+        parent.or(shard.merges_into.as_ref().map(|_| id))
     }
 
     /// Whether a shard's split or merge is overdue, or a restore has made its outcome unknown.
@@ -255,9 +280,15 @@ impl State {
         });
         if let SetChange::Give { to, .. } = change
             && let Ok((other, receiver)) = self.find_shard(&to.name)
-            && receiver.split_from.is_some()
         {
-            self.edit_membership(cx, other, |half| half.set = ReplicaSet::default());
+            let is_half = receiver.split_from.is_some();
+            self.edit_membership(cx, other, |receiver| {
+                // Its copy may have stored the change's version, which would alarm a restore.
+                receiver.version = version;
+                if is_half {
+                    receiver.set = ReplicaSet::default();
+                }
+            });
         }
         true
     }
@@ -295,7 +326,11 @@ impl State {
         match change.filter(|_| self.by_id(id).holder() == Some(session)) {
             Some((SetChange::Members(next), _)) => {
                 self.drop_change(cx, id);
-                self.edit_membership(cx, id, |membership| membership.set = next);
+                let revision = self.revision_next();
+                self.edit_membership(cx, id, |membership| {
+                    membership.set = next;
+                    membership.confirmed = revision;
+                });
                 self.align_phases(cx, id);
                 // A successor may have become possible, or impossible.
                 cx.dirty.insert(id);
@@ -321,13 +356,15 @@ impl State {
         let (epoch, version) = (epoch(giver).max(epoch(taker)) + 1, self.revision_next());
         let set = self.shards.shards[&giver].set.clone();
         let is_split = self.shards.shards[&taker].split_from.is_some();
-        self.edit_membership(cx, taker, |membership| membership.epoch = epoch);
+        self.edit_membership(cx, taker, |membership| {
+            membership.epoch = epoch;
+            membership.version = version;
+        });
         if is_split {
             let leader = self.leader_of(giver).cloned();
             self.edit_shard(cx, taker, |half| half.split_from = None);
             self.edit_membership(cx, taker, |half| {
                 half.last_winner = leader.and_then(|it| half.set.member_on(&it).cloned());
-                half.version = version;
             });
             self.align_phases(cx, taker);
             cx.dirty.insert(taker);

@@ -1,5 +1,5 @@
-//! Tells nodes what they host and what they delete. A deletion is always a committed order that names
-//! the copy; nothing is ever deleted because an entry is missing.
+//! Tells nodes what they host and what they delete. A deletion is always a committed order that
+//! names the copy; nothing is ever deleted because an entry is missing.
 
 use std::sync::Arc;
 
@@ -176,7 +176,8 @@ impl State {
     fn order_deletion(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
         let set = self.shards.shards[&id].set.clone();
         let Some(key) = self.shard_key(id) else {
-            // Released nodes ask for it. The latest orders are kept; older ones leave a file behind.
+            // Released nodes ask for it. The latest orders are kept; older ones leave a file
+            // behind.
             let nodes = Arc::make_mut(&mut self.shards)
                 .removed
                 .entry(id)

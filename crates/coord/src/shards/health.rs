@@ -7,7 +7,7 @@ use crate::groups::GroupId;
 use crate::state::State;
 
 /// A copy that reports no progress for this long, or a change that waits as long, is stuck.
-pub(super) const STUCK_MS: u64 = 60_000;
+const STUCK_MS: u64 = 60_000;
 
 /// How many shards are in trouble. One shard may count several times.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,16 +51,21 @@ impl State {
         shard.replicas.iter().filter(is_usable).count()
     }
 
-    /// When a loading replica counts as stuck. Released nodes report no progress, so they get as long
-    /// as a node may be away.
+    /// How long a shard's copy, change, split or merge may make no progress before it is given up.
+    pub(super) fn progress_timeout_ms(&self, id: GroupId) -> u64 {
+        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
+        spec.away_max_ms.max(STUCK_MS)
+    }
+
+    /// When a loading replica counts as stuck. Released nodes report no progress, so they get
+    /// longer.
     pub(super) fn stuck_at(&self, id: GroupId, replica: &Replica) -> Option<ClusterTime> {
         let ReplicaPhase::Loading { since } = replica.phase else {
             return None;
         };
-        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
         Some(since.plus_ms(match self.has_replica_set(id) {
             true => STUCK_MS,
-            false => spec.away_max_ms.max(STUCK_MS),
+            false => self.progress_timeout_ms(id),
         }))
     }
 
@@ -71,9 +76,7 @@ impl State {
         let is_blocked = |it: &Replica| {
             it.phase == ReplicaPhase::Surplus && !self.has_enough_without(id, shard, &it.node)
         };
-        let parent = shard.split_from.as_ref().and_then(|it| self.group_id(it));
-        let giver = parent.or(shard.merges_into.as_ref().map(|_| id));
-        let giving = giver.and_then(|it| self.membership_of(it));
+        let giving = self.giver_for(id).and_then(|it| self.membership_of(it));
         replicas().any(is_stalled)
             || giving.is_some_and(|it| it.progressed_at.plus_ms(STUCK_MS) <= now)
             || change.is_some_and(|(_, since)| since.plus_ms(STUCK_MS) <= now)

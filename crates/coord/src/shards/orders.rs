@@ -256,6 +256,12 @@ impl State {
     }
 
     fn split_shard(&mut self, cx: &mut Context<'_>, name: &GroupName) -> Result<(), Rejection> {
+        let is_merging = |id: &GroupId| self.merges(*id) && self.has_replica_set(*id);
+        let upper = self.shards.index.linked_to(name).find(is_merging);
+        if let Some(upper) = upper {
+            self.call_off_merge(cx, upper);
+            return Ok(());
+        }
         let (id, shard) = self.find_settled(name)?;
         let set = &self.shards.sets[&shard.set];
         let in_set = self.shards.shards.values().filter(|it| it.set == shard.set);
@@ -264,7 +270,11 @@ impl State {
         if middle == shard.slots.from {
             return Err(cannot(name, Message::SingleSlot));
         }
-        let number = set.last + 1;
+        let mut number = set.last + 1;
+        // Somebody may have given an ordinary group that name.
+        while self.has_planners() && self.group(&shard_name(&shard.set, number)).is_some() {
+            number += 1;
+        }
         let upper = shard_name(&shard.set, number);
         self.create_groups(cx, &[(upper.clone(), set.spec.group.clone())])?;
         let since = self.cluster_time;

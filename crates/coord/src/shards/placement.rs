@@ -138,7 +138,8 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
         while shard.nodes.len() > replicas && !shard.stays {
             let burden = |at: &usize| {
                 let node = shard.nodes[*at];
-                (places[node].is_lost, plan.relative(node))
+                let (place, is_empty) = (&places[node], shard.empty.contains(&node));
+                (place.is_lost, !place.is_open, is_empty, plan.relative(node))
             };
             let most = (0..shard.nodes.len()).max_by_key(burden);
             let from = shard
@@ -156,8 +157,8 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
     fill_idle_nodes(&mut plan, shards);
 }
 
-/// The nodes that some move would help by a clear margin. Zones of different sizes never even out, so
-/// only moves that fit count. The margin keeps noise in the loads from moving anything.
+/// The nodes that some move would help by a clear margin. Zones of different sizes never even out,
+/// so only moves that fit count. The margin keeps noise in the loads from moving anything.
 fn underloaded(plan: &Plan<'_>, shards: &[Placed]) -> BTreeSet<usize> {
     let open = || (0..plan.places.len()).filter(|node| plan.places[*node].is_open);
     let average = open().map(|it| plan.relative(it)).sum::<u128>() / open().count().max(1) as u128;
@@ -192,7 +193,8 @@ fn take_back(plan: &mut Plan<'_>, shards: &mut [Placed], receivers: &BTreeSet<us
     }
 }
 
-/// A set with fewer replicas than nodes is even on any of them, so it goes to those that host least.
+/// A set with fewer replicas than nodes is even on any of them, so it goes to those that host
+/// least.
 fn fill_idle_nodes(plan: &mut Plan<'_>, shards: &mut [Placed]) {
     let places = plan.places;
     let is_idle = |node: &usize| places[*node].is_open && plan.load[*node] == 0;
@@ -366,6 +368,20 @@ mod tests {
         place(&places, &mut more, REPLICAS, false);
         check(&places, &more);
         assert_eq!(moves(&fewer, &more), 1_200);
+    }
+
+    #[test]
+    fn replicas_that_are_away_or_empty_go_first_when_fewer_are_asked_for() {
+        for unusable in 0..3 {
+            let mut places = zones(3);
+            let mut loading = placed(&places, 1);
+            let mut away = loading.clone();
+            loading[0].empty = vec![unusable];
+            place(&places, &mut loading, 2, false);
+            places[unusable].is_open = false;
+            place(&places, &mut away, 2, false);
+            assert!(!loading[0].nodes.contains(&unusable) && !away[0].nodes.contains(&unusable));
+        }
     }
 
     #[test]

@@ -18,8 +18,8 @@ use crate::state::State;
 const JOINING_MS: u64 = 1_000;
 /// How long reported loads are collected before they cause a placement.
 const LOADS_EVERY_MS: u64 = 60_000;
-/// After an outage of many nodes: how long the first to return waits for the others, which still have
-/// their data.
+/// After an outage of many nodes: how long the first to return waits for the others, which still
+/// have their data.
 const RETURNING_MS: u64 = 30_000;
 /// A plan with this many actions places no further set. A set's placement is never cut short,
 /// because the rest might look too small to be worth moving.

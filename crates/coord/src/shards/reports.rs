@@ -2,8 +2,8 @@
 
 use quorate_text::{Message, Quantity};
 use quorate_types::{
-    Action, ContenderSpec, DataId, GroupName, NodeName, Principal, ReplicaReport, SessionKey,
-    ShardKey, stable_hash,
+    Action, Cause, ContenderSpec, DataId, GroupName, NodeName, Principal, ReplicaReport,
+    SessionKey, ShardKey, stable_hash,
 };
 
 use super::sets::Standing;
@@ -54,7 +54,8 @@ impl State {
     }
 
     /// The two kinds of node count acknowledgements differently, so they never share a set.
-    /// Only a host of a set may convert it, so that a stray node cannot lock out those with the data.
+    /// Only a host of a set may convert it, so that a stray node cannot lock out those with the
+    /// data.
     fn check_no_released_hosts(&self, set: &GroupName, caller: &NodeName) -> Result<(), Rejection> {
         let hosts = || self.shard_hosts().filter(|(_, it)| it.sets.contains(set));
         let is_host = hosts().any(|(node, _)| node == caller);
@@ -164,19 +165,25 @@ impl State {
             return Ok(());
         };
         let known = self.standing_copy(id, node).map(|it| it.data);
-        if known == Some(data) || known.is_some() && self.by_id(id).holder() == Some(key.id) {
+        if known == Some(data) {
             return Ok(());
+        }
+        if self.by_id(id).holder() == Some(key.id) {
+            // The leader has lost the copy that it was elected for.
+            self.stop_tenure(cx, id, Cause::Ordered);
         }
         let standing = Standing {
             session: key.id,
             data,
             is_loaded: false,
         };
-        // First, because only a node with a copy may contend. A refused node must not be told anything
-        // new, or it would ask again for ever.
+        // First, because only a node with a copy may contend. A refused node must not be told
+        // anything new, or it would ask again for ever.
         if self.membership_of(id).and_then(|it| it.standing.get(node)) != Some(&standing) {
             self.edit_membership(cx, id, |it| {
                 it.standing.insert(node.clone(), standing);
+                // It may have restarted from an older disk.
+                it.last_winner.take_if(|winner| winner.node == *node);
             });
             self.align_phases(cx, id);
             cx.dirty.insert(id);
@@ -198,13 +205,16 @@ impl State {
         data: DataId,
         is_loaded: bool,
     ) {
-        let is_current = |id: &GroupId| {
-            let copy = self.standing_copy(*id, node);
-            copy.is_some_and(|it| it.data == data && !it.is_loaded)
-        };
-        let Some(id) = self.find_by_key(shard).filter(is_current) else {
+        let Some(id) = self.find_by_key(shard) else {
             return;
         };
+        if self.leader_of(id) == Some(node) {
+            return self.note_giving_progress(cx, id);
+        }
+        let copy = self.standing_copy(id, node);
+        if !copy.is_some_and(|it| it.data == data && !it.is_loaded) {
+            return;
+        }
         let now = self.cluster_time;
         self.edit_shard(cx, id, |shard| {
             for replica in shard.replicas.iter_mut().filter(|it| it.node == *node) {

@@ -1,12 +1,11 @@
-//! Plans the changes of replica sets: which comes next, and when one is given up. Like `planner`, it
-//! runs outside apply.
+//! Plans the changes of replica sets: which comes next, and when one is given up. Like `planner`,
+//! it runs outside apply.
 
 use quorate_types::{ClusterTime, NodeName};
 
 use super::ReplicaPhase;
 use super::actions::ShardAction;
 use super::changes::SetStep;
-use super::health::STUCK_MS;
 use super::planner::in_retiring_order;
 use crate::groups::GroupId;
 use crate::plan::Draft;
@@ -22,7 +21,7 @@ pub(super) fn stalled_loads(
     let tenure = state.by_id(id).tenure.as_ref();
     let led_since = tenure.and_then(|it| it.activated_at);
     let led_since = led_since.filter(|_| state.has_replica_set(id));
-    let timeout_ms = state.shards.sets[&shard.set].spec.away_max_ms.max(STUCK_MS);
+    let timeout_ms = state.progress_timeout_ms(id);
     shard.replicas.iter().filter_map(move |it| match it.phase {
         ReplicaPhase::Loading { since } => {
             Some((&it.node, since.max(led_since?).plus_ms(timeout_ms)))
@@ -38,13 +37,12 @@ pub(super) fn plan_set(draft: &mut Draft<ShardAction>, state: &State, id: GroupI
     }
     let shard = &state.shards.shards[&id];
     let name = || state.by_id(id).key.name.clone();
-    let parent = shard.split_from.as_ref().and_then(|it| state.group_id(it));
-    let giver = parent.or(shard.merges_into.as_ref().map(|_| id));
+    let giver = state.giver_for(id);
     let deadline = giver.and_then(|it| state.giving_deadline(it));
     if let Some(deadline) = deadline.filter(|at| *at > state.cluster_time) {
         draft.wake_by(deadline);
     }
-    if let Some(parent) = parent {
+    if let Some(parent) = giver.filter(|it| *it != id) {
         let spec = &state.shards.sets[&shard.set].spec;
         let is_lost = |node| {
             let host = state.shards.hosts.get(node);
@@ -75,8 +73,7 @@ fn watch_change(draft: &mut Draft<ShardAction>, state: &State, id: GroupId) -> b
     let Some((_, since)) = state.membership_of(id).and_then(|it| it.change.as_ref()) else {
         return false;
     };
-    let spec = &state.shards.sets[&state.shards.shards[&id].set].spec;
-    let deadline = since.plus_ms(spec.away_max_ms.max(STUCK_MS));
+    let deadline = since.plus_ms(state.progress_timeout_ms(id));
     if state.is_change_hopeless(id) || deadline <= state.cluster_time {
         propose(draft, state, id, SetStep::Cancel);
     } else {

@@ -1,24 +1,26 @@
 //! Replica sets: which copies of a shard count, and who votes in its polls (docs/replica-sets.md).
 //!
-//! A set of shards has them once a node hosts it by `HostReplicas`. `changes` alters them, `reports`
-//! takes the nodes' reports, and `directives` tells the nodes.
+//! A set of shards has them once a node hosts it by `HostReplicas`. `changes` alters them,
+//! `reports` takes the nodes' reports, and `directives` tells the nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
+use quorate_text::Message;
 use quorate_types::{
-    ClusterTime, DataId, DataPosition, ElectionPolicy, FencingToken, GroupName, Member, NodeName,
-    PollAnswer, ReplicaSet, Revision, SessionId, SessionKey, SetChange, ShardId, ShardKey,
-    ShardSpec, stable_hash,
+    ClusterTime, DataId, DataPosition, ElectionPolicy, FencingToken, GroupName, GroupSpec, Member,
+    NodeName, PollAnswer, ReplicaSet, Revision, SessionId, SetChange, ShardId, ShardKey, ShardSpec,
+    stable_hash,
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Replica, ReplicaPhase, Shard};
+use super::{Replica, ReplicaPhase, Shard, cannot};
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::groups::group::{Group, HISTORY_MAX};
 use crate::groups::tally::Electorate;
+use crate::reply::Rejection;
 use crate::snapshot::bounded;
 use crate::state::State;
 
@@ -52,7 +54,9 @@ pub struct Membership {
     pub starts: Vec<(FencingToken, DataPosition)>,
     /// When its last split or merge was ordered, or a copy last made progress.
     pub(super) progressed_at: ClusterTime,
-    /// The winner of the last poll.
+    /// When its leader last confirmed a change of members.
+    pub(super) confirmed: Revision,
+    /// The winner of the last poll, until its node stands again in another session.
     pub(super) last_winner: Option<Member>,
     pub(super) standing: BTreeMap<NodeName, Standing>,
     /// Whether a restore brought it back, and no poll has confirmed it since.
@@ -141,6 +145,19 @@ impl State {
         self.shards.replica_sets.memberships.contains_key(&id)
     }
 
+    /// Refuses a policy for one shard. W follows the set's spec, so it would have no effect.
+    pub(crate) fn check_policy_of_shard(
+        &self,
+        name: &GroupName,
+        spec: &GroupSpec,
+    ) -> Result<(), Rejection> {
+        let shard = self.group(name).filter(|it| self.has_replica_set(it.id));
+        match shard.is_some_and(|it| it.spec.policy != spec.policy) {
+            true => Err(cannot(name, Message::PolicyOfSet)),
+            false => Ok(()),
+        }
+    }
+
     pub(super) fn sets_mut(&mut self) -> &mut SetStore {
         &mut Arc::make_mut(&mut self.shards).replica_sets
     }
@@ -182,6 +199,7 @@ impl State {
             change: None,
             starts: Vec::new(),
             progressed_at: self.cluster_time,
+            confirmed: Revision::ZERO,
             last_winner: None,
             standing: BTreeMap::new(),
             is_restored: self.shards.sets[set].is_restored,
@@ -211,10 +229,17 @@ impl State {
         member.is_some_and(|member| standing.is_some_and(|it| it.data == member.data))
     }
 
-    /// Whether a session may answer a group's poll for this copy.
-    pub(crate) fn may_answer_for(&self, id: GroupId, session: SessionKey, data: DataId) -> bool {
-        let node = self.live(session).and_then(|it| it.node.as_ref());
-        let copy = node.and_then(|node| self.standing_copy(id, node));
+    /// Whether a node has started since the shard's leader last confirmed a change. Its copy may be
+    /// the last one: the sessions of the others outlive their processes, and their disks.
+    pub(super) fn is_unvouched(&self, id: GroupId, node: &NodeName) -> bool {
+        let session = self.node(node).and_then(|it| self.session(it.session?));
+        let both = session.zip(self.membership_of(id));
+        both.is_some_and(|(session, membership)| session.key.created > membership.confirmed)
+    }
+
+    /// Whether a node may answer a group's poll for this copy.
+    pub(crate) fn may_answer_for(&self, id: GroupId, node: &NodeName, data: DataId) -> bool {
+        let copy = self.standing_copy(id, node);
         !self.has_replica_set(id) || copy.is_some_and(|it| it.data == data)
     }
 
@@ -223,8 +248,9 @@ impl State {
         self.has_replica_set(id) && !self.stands_as_member(id, node)
     }
 
-    /// Whether a new half of a split must not be elected yet, because another leader may still serve
-    /// its slots. Without a replica set, a node shows that it knows of the split by contending.
+    /// Whether a new half of a split must not be elected yet, because another leader may still
+    /// serve its slots. Without a replica set, a node shows that it knows of the split by
+    /// contending.
     #[must_use]
     pub fn awaits_split(&self, group: &Group) -> bool {
         let shard = self.shards.shards.get(&group.id);
@@ -303,8 +329,8 @@ impl State {
         }
     }
 
-    /// Makes the replicas that are to stay `Hosted` exactly if they are members, and have their data
-    /// as far as is known. The others queue for loading.
+    /// Makes the replicas that are to stay `Hosted` exactly if they are members, and have their
+    /// data as far as is known. The others queue for loading.
     pub(super) fn align_phases(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let membership = self
             .membership_of(id)

@@ -93,6 +93,11 @@ impl State {
             {
                 format!("node {node:?} has loaded it, and its leader is to confirm that")
             }
+            ReplicaPhase::Loading { .. } | ReplicaPhase::Planned
+                if self.has_replica_set(id) && self.leader_of(id).is_none() =>
+            {
+                format!("node {node:?} has no leader to copy from")
+            }
             ReplicaPhase::Loading { since } if self.has_replica_set(id) => {
                 let seconds = self.cluster_time.ms_since(since) / 1_000;
                 format!("node {node:?} loads it; its last progress was {seconds} s ago")
@@ -187,6 +192,9 @@ impl State {
                 }
             }
             ShardOrder::Split { shard } => {
+                if (self.shards()).any(|(_, it)| it.merges_into.as_ref() == Some(shard)) {
+                    return Some("its merge is called off".to_owned());
+                }
                 let mut all = twin.shards();
                 let (new, found) = all.find(|(_, it)| it.split_from.as_ref() == Some(shard))?;
                 Some(format!("{new} gets the slots {}", found.slots))

@@ -1,7 +1,10 @@
 //! Changes that wait for approvals.
 
 use quorate_record::{Change, Item};
-use quorate_types::{AccessRole, Action, ApprovalRule, ChangeNumber, Principal, TransferMode};
+use quorate_types::{
+    AccessRole, Action, ApprovalRule, ChangeNumber, ElectionPolicy, GroupSpec, Principal,
+    TransferMode,
+};
 
 use super::access::*;
 use super::world::*;
@@ -335,4 +338,28 @@ fn a_forced_transfer_waits_and_a_handover_does_not() {
     };
     waits(&world.by("otto", transfer(TransferMode::Force)));
     assert!(world.by("otto", transfer(TransferMode::Handover)).is_ok());
+}
+
+#[test]
+fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss() {
+    let mut world = governed();
+    world.raise(3);
+    let rule = require(Action::ForcedTransfer, 1);
+    world.change("ada", rule).unwrap();
+    let spec = |answers, weight| GroupSpec {
+        policy: ElectionPolicy::Freshest {
+            answers_min: Some(answers),
+        },
+        weight,
+        ..plain()
+    };
+    let groups = vec![(group("db"), spec(2, 1))];
+    world.by("otto", Command::CreateGroups { groups }).unwrap();
+    let update = |spec| Command::UpdateGroup {
+        group: group("db"),
+        spec,
+        expected: None,
+    };
+    world.by("otto", update(spec(2, 5))).unwrap();
+    waits(&world.by("otto", update(spec(1, 5))));
 }

@@ -1,4 +1,5 @@
-//! Polls at level 3 among nodes that answer with one number: whose answer counts, and accepting a loss.
+//! Polls at level 3 among nodes that answer with one number: whose answer counts, and accepting a
+//! loss.
 
 use quorate_types::*;
 
@@ -25,6 +26,15 @@ fn led(answers_min: Option<u32>) -> (World, [SessionKey; 3]) {
     }
     w.check("g", Phase::Active, Some(nodes[0]));
     (w, nodes)
+}
+
+fn answer_in_full(w: &mut World, session: SessionKey, token: u64, offset: u64) {
+    let token = FencingToken(token);
+    let reports = vec![ReplicaReport::Answer {
+        tenure: w.group("g").tenure_key().unwrap(),
+        answer: PollAnswer::at(DataPosition { token, offset }),
+    }];
+    done(&w.apply(Command::Shards(ShardCommand::Report { session, reports })));
 }
 
 fn join(w: &mut World, name: &str) -> SessionKey {
@@ -240,4 +250,89 @@ fn neither_strangers_nor_wiped_voters_outvote_the_missing_ones() {
             w.check("g", Phase::Polling, None);
         }
     }
+}
+
+/// Hands `g` over to `b`, which says that it is ready at this position.
+fn hand_over(w: &mut World, b: SessionKey, ready: u64) {
+    let (group, to, mode) = (group("g"), Some(node("b")), TransferMode::Handover);
+    done(&w.apply(Command::Transfer { group, to, mode }));
+    let position = Position(ready);
+    w.report_done(b, "g", Report::Ready { position });
+}
+
+#[test]
+fn holder_that_leaves_without_a_position_is_followed_by_a_poll() {
+    let (mut w, [a, b, c]) = led(Some(2));
+    hand_over(&mut w, b, 0);
+    let groups = vec![group("g")];
+    done(&w.apply(Command::Withdraw { session: a, groups }));
+    w.release(a, "g", None);
+    answer(&mut w, b, 50);
+    answer(&mut w, c, 100);
+    w.check("g", Phase::Active, Some(c));
+}
+
+#[test]
+fn longer_tail_of_an_earlier_token_has_not_reached_a_released_position() {
+    let (mut w, [a, b, c]) = led(None);
+    let answer_all = |w: &mut World| {
+        for (session, token, offset) in [(b, 10, 150), (c, 20, 99), (a, 20, 100)] {
+            answer_in_full(w, session, token, offset);
+        }
+    };
+    let (group, mode) = (group("g"), TransferMode::Force);
+    done(&w.apply(Command::Transfer {
+        group,
+        to: None,
+        mode,
+    }));
+    w.release(a, "g", None);
+    answer_all(&mut w);
+    w.check("g", Phase::Active, Some(a));
+    w.advance(60_000);
+    hand_over(&mut w, b, 150);
+    w.release(a, "g", Some(100));
+    answer_all(&mut w);
+    assert_eq!(w.group("g").holder(), Some(a.id));
+}
+
+#[test]
+fn restored_group_waits_for_the_voters_of_the_snapshot() {
+    let (mut w, _) = led(None);
+    let restore = Restore {
+        ttl_ms_longest: 0,
+        drift: DriftBound::default(),
+    };
+    w.adopt(w.state.clone().restored(&restore));
+    let c = join(&mut w, "c");
+    while w.group("g").phase == Phase::Vacant {
+        w.advance(1_000);
+    }
+    answer(&mut w, c, 50);
+    w.check("g", Phase::Polling, None);
+}
+
+#[test]
+fn answer_with_a_token_does_not_beat_a_higher_offset_without_one() {
+    let (mut w, [a, b, c]) = led(Some(2));
+    w.expire(&[a]);
+    answer(&mut w, b, 100);
+    answer_in_full(&mut w, c, 3, 50);
+    let block = PollBlock::TokenMissing(node("b"));
+    assert_eq!(w.state.poll_block(w.group("g")), Some(block));
+}
+
+#[test]
+fn nodes_that_began_at_zero_with_full_answers_are_not_replaced_by_empty_ones() {
+    let mut w = World::new();
+    w.raise(3);
+    let policy = ElectionPolicy::Freshest { answers_min: None };
+    w.create("g", GroupSpec { policy, ..plain() });
+    let a = join(&mut w, "a");
+    answer_in_full(&mut w, a, 0, 0);
+    w.check("g", Phase::Active, Some(a));
+    w.expire(&[a]);
+    let new = join(&mut w, "new");
+    answer_in_full(&mut w, new, 0, 0);
+    w.check("g", Phase::Polling, None);
 }

@@ -2,6 +2,7 @@
 
 mod plans;
 mod safety;
+mod sets;
 
 use std::collections::{BTreeMap, BTreeSet};
 

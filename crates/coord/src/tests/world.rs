@@ -201,6 +201,7 @@ impl World {
                     }
                 }
                 Event::Directive { session, directive } => self.follow(session.id, directive),
+                Event::ReplicaDirective { session, seq, .. } => self.count(session.id, *seq),
                 Event::SessionEnded { session, .. } => {
                     self.parts.retain(|(id, _), _| *id != session.id);
                 }
@@ -218,14 +219,14 @@ impl World {
         }
     }
 
+    fn count(&mut self, session: SessionId, seq: quorate_types::DirectiveSeq) {
+        let last = self.directives.entry(session).or_default();
+        assert_eq!(seq.0, *last + 1, "session {session} misses a directive");
+        *last += 1;
+    }
+
     fn follow(&mut self, session: SessionId, directive: &crate::SharedDirective) {
-        let seq = self.directives.entry(session).or_default();
-        assert_eq!(
-            directive.seq.0,
-            *seq + 1,
-            "session {session} misses a directive"
-        );
-        *seq += 1;
+        self.count(session, directive.seq);
         let key = (session, directive.tenure.clone());
         let part = match *directive.kind {
             DirectiveKind::Poll { .. } => Part::Polled,

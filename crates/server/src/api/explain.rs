@@ -190,6 +190,13 @@ pub(super) fn poll_block(block: &coord::PollBlock) -> String {
             "{node} knows of a move, split or merge after the restored snapshot, so other nodes or \
              shards may have newer data"
         ),
+        PollBlock::TokenAhead(node) => format!(
+            "{node} has data of a later token than this cluster's, so an earlier restore had the \
+             same epoch; restore again with a higher --epoch"
+        ),
+        PollBlock::TokenMissing(node) => format!(
+            "{node} has the highest offset, but no token; let it answer with one, or stop it"
+        ),
         PollBlock::NewAtSnapshot => {
             "it had no copies yet in the restored snapshot, so other nodes may have its data".into()
         }

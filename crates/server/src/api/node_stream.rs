@@ -369,8 +369,11 @@ impl<'a> NodeStream<'a> {
                 contract: self.contract,
                 cluster: self.api.cluster,
             };
-            self.ready
-                .push_back(SessionDown::Opened(opened, self.api.drift));
+            self.ready.push_back(SessionDown::Opened(
+                opened,
+                self.api.drift,
+                session.node.clone(),
+            ));
         }
         self.ready.push_back(SessionDown::Standing {
             directive_seq: standing.directive_seq,

@@ -1,5 +1,5 @@
-//! `WatchRoutes`: all routes of a set, then those that change. Each update shows the newest state, so
-//! a slow watcher skips steps and never falls behind.
+//! `WatchRoutes`: all routes of a set, then those that change. Each update shows the newest state,
+//! so a slow watcher skips steps and never falls behind.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;

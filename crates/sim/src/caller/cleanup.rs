@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use quorate_coord::{Command, NameCommand, Operation, State, StepPhase};
+use quorate_coord::{Command, Decision, NameCommand, Operation, State, StepPhase};
 use quorate_types::{
     NodeAdmission, NodeName, OperationOrder, ShardOrder, StepCondition, StepPlace, StepResult,
 };
@@ -17,6 +17,19 @@ use crate::world::World;
 const GRACE: Duration = Duration::from_secs(5);
 
 impl World {
+    /// No approver acts any more, so the operator overrides.
+    fn release_name(&mut self, node: NodeName) -> Command {
+        let release = Command::Names(NameCommand::Release { node });
+        let waiting = self.checkers.approvals.find(&release);
+        waiting
+            .filter(|_| self.random.bool())
+            .map_or(release, |change| {
+                let reason = "nobody is there".into();
+                let decision = Decision::Override { reason };
+                Command::Decide { change, decision }
+            })
+    }
+
     pub(super) fn cleanup_command(&mut self, caller: usize) -> Option<Command> {
         // Several callers would send each command several times.
         if caller + 1 < self.callers.len() || self.setup.shards == 0 && !self.setup.operates {
@@ -49,7 +62,7 @@ impl World {
             // Another user may have taken the agent's name.
             if state.is_guarded() && state.feature_level().0 >= 3 && self.random.u8(..4) == 0 {
                 let node = self.nodes[node].spec.name.clone();
-                return Some(Command::Names(NameCommand::Release { node }));
+                return Some(self.release_name(node));
             }
             return Some(self.start_agent(node));
         }

@@ -89,6 +89,13 @@ pub(super) fn as_ordered(
 }
 
 impl Approvals {
+    /// The waiting change that is this command.
+    #[must_use]
+    pub fn find(&self, command: &Command) -> Option<ChangeNumber> {
+        let found = self.waiting.iter().rfind(|(_, it)| it.command == *command);
+        found.map(|(number, _)| *number)
+    }
+
     /// One of the changes that wait.
     #[must_use]
     pub fn any(&self, choice: usize) -> Option<ChangeNumber> {

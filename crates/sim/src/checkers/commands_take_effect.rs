@@ -391,7 +391,7 @@ impl Step<'_> {
                 let expected = self.after.session(*session).map(|s| s.request_seq + 1);
                 expected != Some(*seq)
             }
-            // Here it means a name without an owner.
+            // Here it means a name without an owner, which `names_have_one_owner` judges.
             Rejection::UnknownNode { .. } if matches!(command, Command::Names(_)) => true,
             Rejection::StaleTerm => match command {
                 Command::ExpireSessions { term, .. }

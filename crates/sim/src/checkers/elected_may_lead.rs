@@ -1,20 +1,23 @@
 //! Whoever is elected, or chosen as successor, may lead: its session lives and stands in the group,
 //! its node is not cordoned or drained, has the required labels, and stays within its limits
 //! (guarantee 9; `proto/quorate/v1/group.proto`).
+//! From feature level 3 on, a poll's highest answer is a floor, and may put a closed node first.
 //!
 //! This keeps its own record of nodes, admissions and groups, from the commands in the log. It uses
 //! none of the state's rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_coord::{Command, Criterion, Envelope, Event, NodeSpec, Outcome, Reply, RequestKey};
+use quorate_coord::{Command, Envelope, Event, NodeSpec, Outcome, Reply, RequestKey};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    DirectiveKind, GroupKey, GroupName, GroupSpec, NodeAdmission, NodeName, Phase, SessionId,
+    ClusterTime, DirectiveKind, GroupKey, GroupName, GroupSpec, NodeAdmission, NodeName, Phase,
+    Report, SessionId, TenureId,
 };
 
 use super::polls_are_answered::has_complete_release;
 use super::{Verdict, Violation};
+use crate::poll_answers::Answers;
 
 /// A live session of a node.
 #[derive(Debug)]
@@ -38,6 +41,9 @@ pub struct Eligible {
     held: BTreeMap<GroupKey, (SessionId, bool)>,
     /// From feature level 3 on, a poll's highest answer comes before cordons and drains.
     has_floors: bool,
+    answers: Answers,
+    /// Until when a node may be cooling down in a group, because it was chosen or failed there.
+    cooling: BTreeMap<(GroupName, NodeName), ClusterTime>,
     /// Choices that were checked.
     pub checked: u64,
     /// Those of nodes with a limit.
@@ -70,8 +76,15 @@ impl Eligible {
                 }
             }
         }
+        if has_effect && let Some(command) = command {
+            self.note_failures(entry, command);
+        }
         for event in &entry.events {
             self.on_event(entry, event, command)?;
+            self.answers.on_event(event);
+        }
+        if has_effect && let Some(command) = command {
+            self.answers.on_command(command);
         }
         match command {
             Some(Command::RaiseFeatureLevel { level }) => self.has_floors |= level.0 >= 3,
@@ -178,8 +191,9 @@ impl Eligible {
                     if matches!(from, Phase::Vacant | Phase::Polling) =>
                 {
                     let prepares = *to == Phase::Preparing;
-                    // `polls_are_answered` checks that nobody answered higher.
-                    let is_needed = self.has_floors && tenure.won_by == Some(Criterion::Position);
+                    let is_needed = self.has_floors
+                        && *from == Phase::Polling
+                        && self.is_needed(entry, &tenure.key, holder, command)?;
                     let verdict = self.on_chosen(group, holder, is_needed);
                     // Fresher data come before limits, unless everything was handed over.
                     if *from == Phase::Vacant
@@ -191,6 +205,10 @@ impl Eligible {
                     return verdict;
                 }
                 (Phase::Vacant, _) => {
+                    let successor = tenure.successor.as_ref().map(|it| &it.node);
+                    for node in tenure.node.iter().chain(successor) {
+                        self.note_cooling(entry, &group.name, node);
+                    }
                     self.held.remove(group);
                 }
                 (Phase::Active, _) => {
@@ -210,7 +228,72 @@ impl Eligible {
         Ok(())
     }
 
-    /// A session was chosen to lead a group, now or next. `is_needed`: for data that no open node has.
+    /// Whether no contender that surely may lead has answered as high as a poll's winner.
+    ///
+    /// # Errors
+    /// If the winner is below the highest answer.
+    fn is_needed(
+        &self,
+        entry: &AppliedEntry,
+        poll: &TenureId,
+        winner: SessionId,
+        command: Option<&Command>,
+    ) -> Result<bool, Violation> {
+        let mut latest = self.answers.clone();
+        command.into_iter().for_each(|it| latest.on_command(it));
+        let won_at = latest.of(poll).chain(self.answers.of(poll));
+        let won_at = won_at
+            .filter(|(by, _)| *by == winner)
+            .map(|(_, at)| at)
+            .max();
+        let others = || self.answers.of(poll).filter(|(by, _)| *by != winner);
+        // After a complete release, nobody has acknowledged data beyond the released position.
+        if !has_complete_release(entry, poll)
+            && let Some((by, at)) = others().find(|(_, at)| Some(*at) > won_at)
+        {
+            let why = format!("at {won_at:?}, although session {by} answered {at:?}");
+            violated(&poll.group_key(), winner, &why)?;
+        }
+        let mut rivals = others().filter(|(_, at)| Some(*at) >= won_at);
+        Ok(!rivals.any(|(by, _)| self.surely_may_lead(&poll.group, by, entry.cluster_time)))
+    }
+
+    fn surely_may_lead(&self, group: &GroupName, session: SessionId, now: ClusterTime) -> bool {
+        let Some(Process { spec: node, .. }) = self.processes.get(&session) else {
+            return false;
+        };
+        let has = |(key, value): (&String, &String)| node.labels.get(key) == Some(value);
+        let cooling = self.cooling.get(&(group.clone(), node.name.clone()));
+        (self.admissions.get(&node.name)).is_none_or(|it| *it == NodeAdmission::Open)
+            && (self.specs.get(group)).is_some_and(|it| it.require.iter().all(has))
+            && (node.max_tenures, node.max_preparing) == (0, 0)
+            && cooling.is_none_or(|until| *until < now)
+    }
+
+    fn note_failures(&mut self, entry: &AppliedEntry, command: &Command) {
+        if let Command::Report { session, reports } = command
+            && let Some(node) = self
+                .processes
+                .get(&session.id)
+                .map(|it| it.spec.name.clone())
+        {
+            for (tenure, _) in reports.iter().filter(|(_, it)| *it == Report::Failed) {
+                self.note_cooling(entry, &tenure.group, &node);
+            }
+        }
+    }
+
+    fn note_cooling(&mut self, entry: &AppliedEntry, group: &GroupName, node: &NodeName) {
+        let longest_ms = self.specs.get(group).map_or(0, |it| it.cooldown_max_ms);
+        let until = self
+            .cooling
+            .entry((group.clone(), node.clone()))
+            .or_default();
+        *until = entry.cluster_time.plus_ms(longest_ms).max(*until);
+    }
+
+    /// A session was chosen to lead a group, now or next. `is_needed`: for data that no open node
+    /// has.
     fn on_chosen(&mut self, group: &GroupKey, session: SessionId, is_needed: bool) -> Verdict {
         self.checked += 1;
         let Some(process) = self.processes.get(&session) else {

@@ -19,8 +19,8 @@ pub struct Endings {
     pub shards_at_raise: u64,
     /// Operations that were running then.
     pub operations_at_raise: u64,
-    /// Shards that took over another at level 2. That level is frozen, and forgets the replicas that
-    /// were ordered during the merge; raising it repairs them.
+    /// Shards that took over another at level 2. That level is frozen, and forgets the replicas
+    /// that were ordered during the merge; raising it repairs them.
     merged_at_level2: BTreeSet<GroupName>,
     /// The nodes that were told to host each shard at level 3. Only they are told to delete it.
     told: BTreeSet<(GroupName, NodeName)>,

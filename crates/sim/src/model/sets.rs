@@ -1,9 +1,10 @@
 //! The rules of replica sets, as an abstract model (docs/replica-sets.md#how-it-is-checked).
 //!
-//! Unlike the other models it wraps no shipping code, because it also covers two ways to use the rules
-//! that no store here has: Redis' counting, and promises in place of a lease. Logs are sets of writes,
-//! and a follower copies its leader's whole log in one step. Messages may be arbitrarily late: a leader
-//! hears of the servers' state, and a poll of a node's position, only by actions of their own.
+//! Unlike the other models it wraps no shipping code, because it also covers two ways to use the
+//! rules that no store here has: Redis' counting, and promises in place of a lease. Logs are sets
+//! of writes, and a follower copies its leader's whole log in one step. Messages may be arbitrarily
+//! late: a leader hears of the servers' state, and a poll of a node's position, only by actions of
+//! their own.
 
 use std::hash::{Hash, Hasher};
 
@@ -288,8 +289,8 @@ impl Sets {
         let View { set, next, .. } = lead.view;
         let is_ready = lead.count(next, lead.barrier) >= self.acks.min(next.count_ones() - 1)
             || self.lacks(Flaw::NoBarrier)
-            // A newcomer cannot attach before it is a member, and a larger set loses nothing, if W + 1
-            // members have the writes.
+            // A newcomer cannot attach before it is a member, and a larger set loses nothing, if W
+            // + 1 members have the writes.
             || self.counting == Counting::Attached && next & set == set && set.count_ones() > self.acks;
         (is_ready && set != next && state.leader == Some(node) && state.view == lead.view)
             .then_some(())?;

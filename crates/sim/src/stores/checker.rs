@@ -1,5 +1,5 @@
-//! Guarantee 13, judged by the nodes' disks and by what they acknowledged. It never looks at a replica
-//! set or a position.
+//! Guarantee 13, judged by the nodes' disks and by what they acknowledged. It never looks at a
+//! replica set or a position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::checkers::{Verdict, Violation};
 pub(super) struct Checker {
     /// Each acknowledged write that must not be lost, with its leader's token.
     acknowledged: BTreeMap<Write, FencingToken>,
-    /// Writes of which a wiped disk had a copy.
+    /// Writes of which a wiped disk had a copy, or whose last copy an operator gave up.
     damaged: BTreeSet<Write>,
     /// The highest token under which each slot was written.
     tokens: BTreeMap<u32, FencingToken>,
@@ -71,7 +71,7 @@ impl Checker {
         Ok(found)
     }
 
-    /// A copy was deleted by order. `left` is all that the other disks have.
+    /// A copy, or its garbage, was deleted. `left` is all that remains on the disks.
     pub(super) fn on_deleted(&self, deleted: &BTreeSet<Write>, left: &BTreeSet<Write>) -> Verdict {
         let mut gone = deleted.difference(left);
         // The order may have been on its way while the other copies were wiped.
@@ -93,6 +93,10 @@ impl Checker {
         kept: &BTreeSet<Write>,
         is_restored: bool,
     ) -> Verdict {
+        if is_restored {
+            // Keys that came by a merge after the snapshot are garbage from here on.
+            (self.damaged).extend(kept.iter().filter(|it| !slots.contains(it.slot)));
+        }
         let is_lost = |it: &Write, _: &mut _| slots.contains(it.slot) && !kept.contains(it);
         let gone: Vec<_> = self.acknowledged.extract_if(.., is_lost).collect();
         match gone

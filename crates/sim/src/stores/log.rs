@@ -6,7 +6,7 @@ use std::io;
 use std::rc::Rc;
 
 use quorate_client::replica::ReplicaLog;
-use quorate_types::{DataId, DataPosition, FencingToken, Revision, Slots};
+use quorate_types::{DataId, DataPosition, FencingToken, Revision, SLOTS, Slots};
 
 /// A write: its key's slot, and a number that no other has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,6 +59,18 @@ impl Log {
             }
         }
         writes
+    }
+
+    /// Deletes the writes outside some slots, and returns them.
+    pub(super) fn keep_only(&self, slots: Slots) -> BTreeSet<Write> {
+        let mut garbage = self.writes();
+        garbage.retain(|it| !slots.contains(it.slot));
+        if !garbage.is_empty() {
+            for (from, to) in [(0, slots.from), (slots.to, SLOTS)] {
+                self.push(Change::Clear(Slots { from, to }));
+            }
+        }
+        garbage
     }
 
     /// How many entries a follower at `at` keeps, and up to `most` that it then appends.

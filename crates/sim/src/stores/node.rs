@@ -315,6 +315,27 @@ impl World {
         Ok(())
     }
 
+    /// Has each leader on a node delete the keys outside its slots, as soon as it may.
+    fn remove_garbage(&mut self, index: usize) -> Verdict {
+        let mut removed = Vec::new();
+        for (shard, core) in &mut self.nodes[index].process.cores {
+            let done = core.remove_garbage(|log, slots| {
+                removed.push((shard.clone(), log.keep_only(slots)));
+                Ok(())
+            });
+            done.expect(NO_FAULT);
+        }
+        for (shard, garbage) in removed.iter().filter(|(_, it)| !it.is_empty()) {
+            self.count("garbage removed");
+            // The shard's followers will delete it too.
+            let logs = self.nodes.iter().flat_map(|it| &it.disk);
+            let others = logs.filter(|(key, _)| *key != shard);
+            let left = others.flat_map(|(_, log)| log.writes()).collect();
+            self.checker.on_deleted(garbage, &left)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn on_message(&mut self, index: usize, life: u32, message: Message) -> Verdict {
         let node = &mut self.nodes[index];
         if let Message::KeepAlive(session, seq) = message {
@@ -553,6 +574,9 @@ impl World {
             .for_each(|report| self.report(index, report));
         self.acknowledge(index);
         self.send_outbox(index);
+        if self.random.u8(..8) == 0 {
+            self.remove_garbage(index)?;
+        }
         Ok(())
     }
 

@@ -8,7 +8,8 @@ use serde::Serialize;
 
 use super::{Freshness, Mutation, NodeDown, ShardView};
 
-/// Declares a struct that later releases can extend, with a constructor that takes its first fields.
+/// Declares a struct that later releases can extend, with a constructor that takes its first
+/// fields.
 macro_rules! extensible {
     ($(#[$meta:meta])* $name:ident { $($(#[$doc:meta])* $field:ident: $kind:ty,)+ }) => {
         $(#[$meta])*
@@ -34,8 +35,8 @@ macro_rules! extensible {
 pub enum SessionDown {
     /// A message with nothing added.
     Plain(NodeDown),
-    /// [`NodeDown::Opened`], with the servers' bound on clock rates.
-    Opened(NodeDown, DriftBound),
+    /// [`NodeDown::Opened`], with the servers' bound on clock rates and the session's node.
+    Opened(NodeDown, DriftBound, Option<NodeName>),
     /// The full state of a session.
     Standing {
         /// The newest directive that it includes.
@@ -54,7 +55,7 @@ impl SessionDown {
     #[must_use]
     pub fn into_plain(self) -> Option<NodeDown> {
         match self {
-            Self::Plain(message) | Self::Opened(message, _) => Some(message),
+            Self::Plain(message) | Self::Opened(message, ..) => Some(message),
             Self::Standing {
                 directive_seq,
                 tenures,

@@ -255,9 +255,12 @@ pub(super) fn route_to(route: Route) -> proto::Route {
 impl TryFrom<proto::NodeDown> for SessionDown {
     type Error = ApiError;
     fn try_from(down: proto::NodeDown) -> Decoded<Self> {
-        let drift = match &down.message {
-            Some(Message::Opened(opened)) => opened.drift_ppm.map(|ppm| DriftBound { ppm }),
-            _ => None,
+        let (drift, node) = match &down.message {
+            Some(Message::Opened(opened)) => (
+                opened.drift_ppm.map(|ppm| DriftBound { ppm }),
+                opened.node.clone().and_then(|it| it.try_into().ok()),
+            ),
+            _ => (None, None),
         };
         Ok(match down.message {
             Some(Message::ReplicaDirective(it)) => {
@@ -269,7 +272,7 @@ impl TryFrom<proto::NodeDown> for SessionDown {
                 replicas: all(it.replicas, order)?,
             },
             message => match (NodeDown::try_from(proto::NodeDown { message })?, drift) {
-                (opened, Some(drift)) => Self::Opened(opened, drift),
+                (opened, Some(drift)) => Self::Opened(opened, drift, node),
                 (plain, None) => Self::Plain(plain),
             },
         })
@@ -280,10 +283,11 @@ impl From<SessionDown> for proto::NodeDown {
     fn from(down: SessionDown) -> Self {
         let message = match down {
             SessionDown::Plain(plain) => return plain.into(),
-            SessionDown::Opened(opened, drift) => {
+            SessionDown::Opened(opened, drift, node) => {
                 let mut down = Self::from(opened);
                 if let Some(Message::Opened(opened)) = &mut down.message {
                     opened.drift_ppm = Some(drift.ppm);
+                    opened.node = node.map(String::from);
                 }
                 return down;
             }

@@ -296,6 +296,7 @@ impl From<NodeDown> for proto::NodeDown {
                 contract: contract.0,
                 cluster_id: cluster.0,
                 drift_ppm: None,
+                node: None,
             }),
             NodeDown::KeptAlive {
                 seq,

@@ -1219,7 +1219,7 @@ pub mod node_down {
         ReplicaDirective(::prost::alloc::boxed::Box<super::ReplicaDirective>),
     }
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Opened {
     #[prost(message, optional, tag = "1")]
     pub session: ::core::option::Option<SessionKey>,
@@ -1233,6 +1233,8 @@ pub struct Opened {
     pub cluster_id: u64,
     #[prost(uint32, optional, tag = "6")]
     pub drift_ppm: ::core::option::Option<u32>,
+    #[prost(string, optional, tag = "7")]
+    pub node: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeptAlive {
@@ -3630,7 +3632,8 @@ pub mod quorate_client {
             self.inner.unary(req, path, codec).await
         }
         /// Offers a session's node as a host that keeps the rules in replica.proto. It is refused while
-        /// nodes host the set by `HostShards`, and that call is refused afterwards, except to report loads.
+        /// nodes host the set by `HostShards`, and that call is refused afterwards, except to report
+        /// loads.
         pub async fn host_replicas(
             &mut self,
             request: impl tonic::IntoRequest<super::HostReplicasRequest>,
@@ -3752,7 +3755,8 @@ pub mod quorate_client {
                 .insert(GrpcMethod::new("quorate.v1.Quorate", "ListBlocked"));
             self.inner.unary(req, path, codec).await
         }
-        /// Elects a leader in blocked groups, although it may lack acknowledged writes. `moves` counts them.
+        /// Elects a leader in blocked groups, although it may lack acknowledged writes. `moves` counts
+        /// them.
         pub async fn accept_loss(
             &mut self,
             request: impl tonic::IntoRequest<super::AcceptLossRequest>,
@@ -4051,7 +4055,8 @@ pub mod quorate_server {
             request: tonic::Request<super::FinishMergeRequest>,
         ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
         /// Offers a session's node as a host that keeps the rules in replica.proto. It is refused while
-        /// nodes host the set by `HostShards`, and that call is refused afterwards, except to report loads.
+        /// nodes host the set by `HostShards`, and that call is refused afterwards, except to report
+        /// loads.
         async fn host_replicas(
             &self,
             request: tonic::Request<super::HostReplicasRequest>,
@@ -4091,7 +4096,8 @@ pub mod quorate_server {
             tonic::Response<super::ListBlockedReply>,
             tonic::Status,
         >;
-        /// Elects a leader in blocked groups, although it may lack acknowledged writes. `moves` counts them.
+        /// Elects a leader in blocked groups, although it may lack acknowledged writes. `moves` counts
+        /// them.
         async fn accept_loss(
             &self,
             request: tonic::Request<super::AcceptLossRequest>,

@@ -46,15 +46,21 @@ impl Positions {
             Some(command) => run(command, leadership).await?,
             None => DataPosition::default(),
         };
-        match (is_poll, position.token) {
-            (false, _) => drop(leadership.ready(Position(position.offset))),
-            (true, FencingToken::ZERO) => drop(leadership.polled(Position(position.offset))),
-            (true, _) => {
-                let (tenure, answer) = (leadership.tenure().clone(), PollAnswer::at(position));
-                let report = ReplicaReport::Answer { tenure, answer };
-                self.session.report_replicas(&[report]).await?;
+        if !is_poll {
+            drop(leadership.ready(Position(position.offset)));
+            return Ok(());
+        }
+        // A full answer tells the servers that this node keeps positions, even while it is at 0.
+        if self.command.is_some() {
+            let (tenure, answer) = (leadership.tenure().clone(), PollAnswer::at(position));
+            let report = ReplicaReport::Answer { tenure, answer };
+            let answered = self.session.report_replicas(&[report]).await;
+            // Below feature level 3 the servers take only an offset.
+            if answered.is_ok() || position.token != FencingToken::ZERO {
+                return Ok(answered.map(drop)?);
             }
         }
+        drop(leadership.polled(Position(position.offset)));
         Ok(())
     }
 }

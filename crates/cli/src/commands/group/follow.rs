@@ -228,6 +228,11 @@ impl TransferArgs {
             return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
         };
         let moved = moved.with_context(what)?;
+        if let Some(to) = to.filter(|it| *it != moved.to) {
+            let message = format!("{}: `{}` was elected instead of `{to}`", what(), moved.to);
+            let hint = format!("`quorate why {name}` shows the reason");
+            return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
+        }
         let from = moved
             .from
             .as_ref()

@@ -156,7 +156,8 @@ async fn strike(
         }
         4 => {
             stage.kill(name)?;
-            // While its session lives the shards look whole, and the next fault would take a second copy.
+            // While its session lives the shards look whole, and the next fault would take a second
+            // copy.
             stage.until_replaced(name).await?;
             std::fs::remove_dir_all(&disk)?;
             stage.restart(name)?;

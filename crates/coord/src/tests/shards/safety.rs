@@ -18,6 +18,26 @@ impl Fleet {
         news.unwrap()
     }
 
+    fn host_replicas(&mut self, session: SessionKey) -> Outcome {
+        self.world
+            .apply(Command::Shards(ShardCommand::HostReplicas {
+                session,
+                set: group("s"),
+                stored: Vec::new(),
+            }))
+    }
+
+    /// Restarts a lost node with code that knows replica sets.
+    fn convert(&mut self, name: &str) {
+        let session = self.world.open(name);
+        done(&self.host_replicas(session));
+    }
+
+    fn shards_on(&self, name: &str) -> Vec<GroupName> {
+        let hosted = self.news(name).hosted;
+        hosted.into_iter().map(|it| it.shard).collect()
+    }
+
     fn phases(&self) -> Vec<ReplicaPhase> {
         let replicas = self.world.state.shards().flat_map(|(_, it)| &it.replicas);
         replicas.map(|it| it.phase).collect()
@@ -165,14 +185,7 @@ fn cordoned_node_that_holds_up_a_drain_is_named() {
 fn nodes_that_return_one_after_the_other_keep_their_replicas() {
     let names = ["a1", "a2", "b1", "b2"];
     let mut fleet = Fleet::new(&names, 8);
-    let before = names.map(|name| {
-        fleet
-            .news(name)
-            .hosted
-            .into_iter()
-            .map(|it| it.shard)
-            .collect::<Vec<_>>()
-    });
+    let before = names.map(|name| fleet.shards_on(name));
     names.iter().for_each(|name| fleet.lose(name));
     fleet.settle();
     for name in names {
@@ -183,47 +196,51 @@ fn nodes_that_return_one_after_the_other_keep_their_replicas() {
         }
     }
     fleet.settle();
-    let after = names.map(|name| {
-        fleet
-            .news(name)
-            .hosted
-            .into_iter()
-            .map(|it| it.shard)
-            .collect::<Vec<_>>()
-    });
+    let after = names.map(|name| fleet.shards_on(name));
     assert_eq!(before, after);
 }
 
 #[test]
 fn nodes_with_and_without_replica_sets_never_share_a_set() {
     let mut fleet = Fleet::new(&["a1"], 1);
-    let session = fleet.world.open("new");
-    let (set, stored) = (group("s"), Vec::new());
-    let offer = Command::Shards(ShardCommand::HostReplicas {
+    let stray = fleet.world.open("new");
+    fleet.host_replicas(stray).unwrap_err();
+    fleet.lose("a1");
+    fleet.host_replicas(stray).unwrap_err();
+    fleet.convert("a1");
+    let (session, set, loads) = (fleet.world.open("b1"), group("s"), Vec::new());
+    let offer = Command::HostShards {
         session,
         set,
-        stored,
-    });
-    fleet.world.apply(offer.clone()).unwrap_err();
-    fleet.lose("a1");
+        loads,
+    };
     fleet.world.apply(offer).unwrap_err();
-    let (session, set, stored) = (fleet.world.open("a1"), group("s"), Vec::new());
-    done(
-        &fleet
-            .world
-            .apply(Command::Shards(ShardCommand::HostReplicas {
-                session,
-                set,
-                stored,
-            })),
-    );
-    let (session, set, loads) = (fleet.world.open("b1"), group("s"), Vec::new());
-    fleet
-        .world
-        .apply(Command::HostShards {
-            session,
-            set,
-            loads,
+}
+
+#[test]
+fn shard_with_a_replica_set_keeps_the_policy_of_its_set() {
+    let mut fleet = Fleet::new(&["a1"], 1);
+    fleet.lose("a1");
+    fleet.convert("a1");
+    let mut update = |spec| {
+        fleet.world.apply(Command::UpdateGroup {
+            group: group("s/0000"),
+            spec,
+            expected: None,
         })
-        .unwrap_err();
+    };
+    let mut spec = plain();
+    spec.weight += 1;
+    done(&update(spec.clone()));
+    spec.policy = ElectionPolicy::Freshest { answers_min: None };
+    update(spec).unwrap_err();
+}
+
+#[test]
+fn split_skips_a_name_that_another_group_has() {
+    let mut fleet = Fleet::new(&["a1", "b1"], 1);
+    fleet.world.create("s/0001", plain());
+    let shard = group("s/0000");
+    done(&fleet.steer(ShardOrder::Split { shard }));
+    assert!(fleet.world.state.shard(&group("s/0002")).is_some());
 }

@@ -1,0 +1,303 @@
+//! Replica sets, among nodes that do at once what their assignments say.
+
+use quorate_types::{
+    Assignment, DataId, DataPosition, FencingToken, PollAnswer, ReplicaDirective, ReplicaReport,
+    ReplicaRole, SetChange, ShardKey,
+};
+
+use super::*;
+use crate::{Event, PollBlock, ShardCommand};
+
+const LOWER: &str = "s/0000";
+const UPPER: &str = "s/0001";
+
+/// All nodes host all shards. A copy's id is its session's.
+struct Stores {
+    world: World,
+    sessions: BTreeMap<&'static str, SessionKey>,
+    /// Whether leaders confirm splits and merges.
+    gives: bool,
+}
+
+impl Stores {
+    fn new(nodes: &[&'static str], count: u32) -> Self {
+        let mut world = World::new();
+        world.raise(3);
+        let spec = ShardSpec {
+            replicas: nodes.len() as u32,
+            spread: None,
+            away_max_ms: 60_000,
+            ..spec()
+        };
+        let set = group("s");
+        done(&world.apply(Command::CreateShards { set, count, spec }));
+        let mut stores = Self {
+            world,
+            sessions: BTreeMap::new(),
+            gives: false,
+        };
+        nodes.iter().for_each(|it| stores.join(it, Vec::new()));
+        stores.run(20);
+        stores
+    }
+
+    fn join(&mut self, name: &'static str, stored: Vec<ShardKey>) {
+        let (session, set) = (self.world.open(name), group("s"));
+        self.sessions.insert(name, session);
+        done(
+            &self
+                .world
+                .apply(Command::Shards(ShardCommand::HostReplicas {
+                    session,
+                    set,
+                    stored,
+                })),
+        );
+    }
+
+    fn report(&mut self, session: SessionKey, report: ReplicaReport) {
+        let reports = vec![report];
+        done(&(self.world).apply(Command::Shards(ShardCommand::Report { session, reports })));
+    }
+
+    fn key(&self, shard: &str) -> ShardKey {
+        let name = group(shard);
+        let id = self.world.state.membership(&name).unwrap().id;
+        ShardKey { name, id }
+    }
+
+    fn stand(&mut self, session: SessionKey, shard: &str, data: u64) {
+        let (shard, data, spec) = (self.key(shard), DataId(data), ContenderSpec::default());
+        self.report(session, ReplicaReport::Stand { shard, data, spec });
+    }
+
+    fn answer(&mut self, session: SessionKey, shard: &str, token: u64, offset: u64) {
+        let Some(tenure) = self.world.group(shard).tenure_key() else {
+            return;
+        };
+        let token = FencingToken(token);
+        let at = DataPosition { token, offset };
+        let answer = PollAnswer::of_copy(DataId(session.id.0), at, Revision::ZERO);
+        self.report(session, ReplicaReport::Answer { tenure, answer });
+    }
+
+    fn obey(&mut self, session: SessionKey, it: &Assignment) {
+        let (shard, data) = (it.shard.clone(), DataId(session.id.0));
+        if it.standing.is_none() {
+            self.stand(session, shard.name.as_str(), data.0);
+        } else if it.role == ReplicaRole::Loading && it.leader.is_some() {
+            let is_loaded = true;
+            self.report(
+                session,
+                ReplicaReport::Progress {
+                    shard,
+                    data,
+                    is_loaded,
+                },
+            );
+        } else if self.gives || matches!(it.change, Some(SetChange::Members(_))) {
+            let version = it.version;
+            self.report(session, ReplicaReport::Confirm { shard, version });
+        } else if self.world.group(shard.name.as_str()).phase == Phase::Polling {
+            self.answer(session, shard.name.as_str(), 0, 0);
+        }
+    }
+
+    /// Lets the nodes work for some quarters of a second. Returns how many deletions were ordered.
+    fn run(&mut self, rounds: usize) -> usize {
+        let mut deletions = 0;
+        for _ in 0..rounds {
+            for session in self.sessions.values().copied().collect::<Vec<_>>() {
+                for directive in self.world.state.replica_standing(session.id) {
+                    match directive {
+                        ReplicaDirective::Host(it) => self.obey(session, &it),
+                        ReplicaDirective::Delete(shard) => {
+                            deletions += 1;
+                            self.report(session, ReplicaReport::Deleted { shard });
+                        }
+                        _ => {}
+                    }
+                }
+            }
+            self.world.answer_all();
+            self.world.advance(250);
+        }
+        deletions
+    }
+
+    fn leader(&self, shard: &str) -> SessionKey {
+        let holder = self.world.group(shard).holder().unwrap();
+        self.world.state.session(holder).unwrap().key
+    }
+
+    fn steer(&mut self, order: ShardOrder) {
+        done(&self.world.apply(Command::SteerShards { order }));
+    }
+
+    fn is_giving(&self, shard: &str) -> bool {
+        let membership = self.world.state.membership(&group(shard)).unwrap();
+        matches!(membership.change, Some((SetChange::Give { .. }, _)))
+    }
+
+    /// Ends the tenure, so that a poll waits for answers.
+    fn depose(&mut self, shard: &str) {
+        let (holder, mode) = (self.leader(shard), TransferMode::Force);
+        let group = group(shard);
+        done(&self.world.apply(Command::Transfer {
+            group,
+            to: None,
+            mode,
+        }));
+        self.world.release(holder, shard, None);
+        self.world.check(shard, Phase::Polling, None);
+    }
+
+    /// Returns the leader and its followers.
+    fn depose_one_of_three(&mut self) -> (SessionKey, [SessionKey; 2]) {
+        let leader = self.leader(LOWER);
+        self.depose(LOWER);
+        let others = self.sessions.values().copied().filter(|it| *it != leader);
+        (leader, others.collect::<Vec<_>>().try_into().unwrap())
+    }
+}
+
+#[test]
+fn copy_that_a_node_brings_back_is_deleted_only_once_the_leader_shows_that_it_lives() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    // They may be dead, but their sessions last.
+    let members = std::mem::take(&mut stores.sessions);
+    stores.join("d", vec![stores.key(LOWER)]);
+    assert_eq!(stores.run(20), 0);
+    stores.sessions.extend(members);
+    assert_eq!(stores.run(20), 1);
+}
+
+#[test]
+fn leader_that_loses_its_copy_is_replaced() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let leader = stores.leader(LOWER);
+    stores.stand(leader, LOWER, 999);
+    stores.world.check(LOWER, Phase::Revoking, Some(leader));
+}
+
+#[test]
+fn answer_of_a_copy_that_is_lost_during_the_poll_is_void() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let (leader, [lost, other]) = stores.depose_one_of_three();
+    stores.answer(lost, LOWER, 1, 101);
+    stores.stand(lost, LOWER, 999);
+    stores.answer(other, LOWER, 1, 100);
+    stores.answer(leader, LOWER, 1, 99);
+    stores.world.advance(10_000);
+    stores.world.check(LOWER, Phase::Active, Some(other));
+}
+
+#[test]
+fn copy_with_a_token_of_another_restore_blocks_the_poll() {
+    let mut stores = Stores::new(&["a"], 1);
+    stores.depose(LOWER);
+    stores.answer(stores.sessions["a"], LOWER, 1 << 40, 1);
+    let blocked = stores.world.state.blocked_groups(&group("s")).unwrap();
+    assert_eq!(blocked[0].block, PollBlock::TokenAhead(node("a")));
+    assert_eq!(blocked[0].survivor, None);
+}
+
+#[test]
+fn merge_waits_quietly_for_followers_and_can_be_called_off() {
+    let mut stores = Stores::new(&["a", "b"], 2);
+    let shard = || group(LOWER);
+    stores.steer(ShardOrder::Merge { shard: shard() });
+    stores.run(20);
+    assert!(stores.is_giving(UPPER));
+    let leader = stores.leader(LOWER);
+    let follower = stores.sessions.values().copied().find(|it| *it != leader);
+    stores.sessions.retain(|_, it| *it == leader);
+    stores.world.expire(&[follower.unwrap()]);
+    for _ in 0..8 {
+        stores.run(1);
+        assert!(!stores.is_giving(UPPER));
+        let is_directive = |it: &Event| matches!(it, Event::ReplicaDirective { .. });
+        assert!(!stores.world.events.iter().any(is_directive));
+    }
+    stores.steer(ShardOrder::Split { shard: shard() });
+    let shards = stores.world.state.shards();
+    let merges: Vec<_> = shards.map(|(_, it)| it.merges_into.is_some()).collect();
+    assert_eq!(merges, [false, false]);
+}
+
+#[test]
+fn split_goes_on_as_long_as_its_leader_reports_progress() {
+    for is_reported in [true, false] {
+        let mut stores = Stores::new(&["a", "b", "c"], 1);
+        let shard = group(LOWER);
+        stores.steer(ShardOrder::Split { shard });
+        for _ in 0..10 {
+            stores.run(4);
+            stores.world.advance(9_000);
+            let (leader, shard) = (stores.leader(LOWER), stores.key(LOWER));
+            let (data, is_loaded) = (DataId(leader.id.0), false);
+            if is_reported {
+                stores.report(
+                    leader,
+                    ReplicaReport::Progress {
+                        shard,
+                        data,
+                        is_loaded,
+                    },
+                );
+            }
+        }
+        stores.gives = true;
+        stores.run(4);
+        let routes = [LOWER, UPPER].map(|it| stores.world.state.route(&group(it)));
+        assert_eq!(routes[1].is_some(), is_reported);
+    }
+}
+
+#[test]
+fn leader_that_is_cut_off_from_its_followers_can_be_replaced() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let (leader, others) = stores.depose_one_of_three();
+    for (session, offset) in [(leader, 105), (others[0], 99), (others[1], 100)] {
+        stores.answer(session, LOWER, 1, offset);
+    }
+    stores.world.check(LOWER, Phase::Active, Some(others[1]));
+}
+
+#[test]
+fn leader_that_has_restarted_is_not_elected_by_its_own_answer_alone() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let leader = stores.leader(LOWER);
+    let (name, _) = stores
+        .sessions
+        .iter()
+        .find(|(_, it)| **it == leader)
+        .unwrap();
+    let (name, all) = (*name, Vec::from_iter(stores.sessions.values().copied()));
+    stores.world.expire(&all);
+    stores.join(name, vec![stores.key(LOWER)]);
+    let session = stores.sessions[name];
+    stores.stand(session, LOWER, leader.id.0);
+    let tenure = stores.world.group(LOWER).tenure_key().unwrap();
+    let answer = PollAnswer::of_copy(DataId(leader.id.0), DataPosition::default(), Revision::ZERO);
+    stores.report(session, ReplicaReport::Answer { tenure, answer });
+    stores.world.check(LOWER, Phase::Polling, None);
+}
+
+#[test]
+fn set_that_is_short_of_its_new_size_acknowledges_by_majority() {
+    let mut stores = Stores::new(&["a"], 1);
+    stores.join("b", Vec::new());
+    let spec = ShardSpec {
+        replicas: 3,
+        spread: None,
+        ..spec()
+    };
+    stores.steer(ShardOrder::Change {
+        set: group("s"),
+        spec,
+    });
+    stores.run(20);
+    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    assert_eq!((set.members.len(), set.acks), (2, 1));
+}
