@@ -34,6 +34,8 @@ pub struct Eligible {
     processes: BTreeMap<SessionId, Process>,
     /// Operators' admissions of nodes, which outlive sessions.
     admissions: BTreeMap<NodeName, NodeAdmission>,
+    /// Nodes that an operation may have drained.
+    operated: BTreeSet<NodeName>,
     specs: BTreeMap<GroupName, GroupSpec>,
     /// The contenders of each group, without those that withdrew.
     standing: BTreeMap<GroupName, BTreeSet<SessionId>>,
@@ -162,6 +164,13 @@ impl Eligible {
                 }),
             ) if node == of => {
                 self.admissions.insert(node.clone(), *admission);
+                self.operated.remove(node);
+            }
+            // Below level 3, any command may advance an operation.
+            (Event::NodeChanged { node }, _)
+                if !self.has_floors || matches!(command, Some(Command::Operations(_))) =>
+            {
+                self.operated.insert(node.clone());
             }
             (Event::GroupCreated { group }, Some(Command::CreateGroups { groups })) => {
                 let created = groups.iter().find(|(name, _)| *name == group.name);
@@ -266,6 +275,7 @@ impl Eligible {
         let cooling = self.cooling.get(&(group.clone(), node.name.clone()));
         (self.admissions.get(&node.name)).is_none_or(|it| *it == NodeAdmission::Open)
             && (self.specs.get(group)).is_some_and(|it| it.require.iter().all(has))
+            && !self.operated.contains(&node.name)
             && (node.max_tenures, node.max_preparing) == (0, 0)
             && cooling.is_none_or(|until| *until < now)
     }
