@@ -535,7 +535,7 @@ fn the_node_whose_command_prints_the_newest_position_leads() {
     let nodes = [
         start("a", "echo 3 900"),
         start("b", "echo 4 10"),
-        start("c", "echo 950"),
+        start("c", "echo 5"),
     ];
     eventually("the later token wins", || {
         notes(&nodes[1].notes).first().and_then(|it| leads(it))
