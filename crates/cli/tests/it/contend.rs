@@ -510,33 +510,22 @@ fn without_a_majority_of_the_servers_it_ends_within_its_timeout() {
     );
 }
 
+/// Starts nodes with these names and position commands in a freshest group that all must answer.
+fn contend_at<const N: usize>(cluster: &Cluster, nodes: [(&str, &str); N]) -> [Contender; N] {
+    let mut create = cluster.quorate(&["group", "create", "db", "--policy", "freshest"]);
+    run(create.args(["--answers-min", &N.to_string()])).ok();
+    nodes.map(|(name, script)| {
+        Contender::start(cluster, name, &["--position-command", script], "db", NOTING)
+    })
+}
+
 #[test]
 fn the_node_whose_command_prints_the_newest_position_leads() {
     let cluster = Cluster::start();
-    let create = [
-        "group",
-        "create",
-        "db",
-        "--policy",
-        "freshest",
-        "--answers-min",
-        "3",
-    ];
-    cluster.run(&create).ok();
-    let start = |name, position| {
-        Contender::start(
-            &cluster,
-            name,
-            &["--position-command", position],
-            "db",
-            NOTING,
-        )
-    };
-    let nodes = [
-        start("a", "echo 3 900"),
-        start("b", "echo 4 10"),
-        start("c", "echo 5"),
-    ];
+    let nodes = contend_at(
+        &cluster,
+        [("a", "echo 3 900"), ("b", "echo 4 10"), ("c", "echo 5")],
+    );
     eventually("the later token wins", || {
         notes(&nodes[1].notes).first().and_then(|it| leads(it))
     });
@@ -545,26 +534,7 @@ fn the_node_whose_command_prints_the_newest_position_leads() {
 #[test]
 fn handover_to_a_node_that_stays_behind_is_not_reported_as_done() {
     let cluster = Cluster::start();
-    let create = [
-        "group",
-        "create",
-        "db",
-        "--policy",
-        "freshest",
-        "--answers-min",
-        "2",
-    ];
-    cluster.run(&create).ok();
-    let start = |name, position| {
-        Contender::start(
-            &cluster,
-            name,
-            &["--position-command", position],
-            "db",
-            NOTING,
-        )
-    };
-    let nodes = [start("a", "echo 100"), start("b", "echo 50")];
+    let nodes = contend_at(&cluster, [("a", "echo 100"), ("b", "echo 50")]);
     nodes[0].wait_leads();
     for order in [["group", "transfer", "db"], ["node", "drain", "a"]] {
         let mut command = cluster.quorate(&order);

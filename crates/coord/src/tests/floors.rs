@@ -11,12 +11,18 @@ fn answer(w: &mut World, session: SessionKey, position: u64) {
     w.report_done(session, "g", Report::Polled { position });
 }
 
-/// `a` leads, and `b` and `c` contend.
-fn led(answers_min: Option<u32>) -> (World, [SessionKey; 3]) {
+/// A freshest group `g` without contenders.
+fn vacant(answers_min: Option<u32>) -> World {
     let mut w = World::new();
     w.raise(3);
     let policy = ElectionPolicy::Freshest { answers_min };
     w.create("g", GroupSpec { policy, ..plain() });
+    w
+}
+
+/// `a` leads, and `b` and `c` contend.
+fn led(answers_min: Option<u32>) -> (World, [SessionKey; 3]) {
+    let mut w = vacant(answers_min);
     let nodes = ["a", "b", "c"].map(|name| w.open(name));
     nodes.iter().for_each(|it| w.contend(*it, "g"));
     for (session, position) in nodes.into_iter().zip([2, 1, 1]) {
@@ -132,15 +138,8 @@ fn nodes_that_were_replaced_or_left_long_ago_are_not_waited_for() {
 fn later_token_beats_a_longer_tail() {
     let (mut w, [a, b, c]) = led(Some(2));
     w.expire(&[a]);
-    for (session, token, offset) in [(b, 3, 900), (c, 4, 10)] {
-        let answer = PollAnswer::at(DataPosition {
-            token: FencingToken(token),
-            offset,
-        });
-        let tenure = w.group("g").tenure_key().unwrap();
-        let reports = vec![ReplicaReport::Answer { tenure, answer }];
-        done(&w.apply(Command::Shards(ShardCommand::Report { session, reports })));
-    }
+    answer_in_full(&mut w, b, 3, 900);
+    answer_in_full(&mut w, c, 4, 10);
     w.check("g", Phase::Active, Some(c));
 }
 
@@ -225,10 +224,7 @@ fn empty_newcomer_does_not_stand_in_for_a_voter_that_has_just_left() {
 
 #[test]
 fn nodes_without_positions_may_return_under_other_names() {
-    let mut w = World::new();
-    w.raise(3);
-    let policy = ElectionPolicy::Freshest { answers_min: None };
-    w.create("g", GroupSpec { policy, ..plain() });
+    let mut w = vacant(None);
     for name in ["host-1", "host-2"] {
         let session = join(&mut w, name);
         answer(&mut w, session, 0);
@@ -324,10 +320,7 @@ fn answer_with_a_token_does_not_beat_a_higher_offset_without_one() {
 
 #[test]
 fn nodes_that_began_at_zero_with_full_answers_are_not_replaced_by_empty_ones() {
-    let mut w = World::new();
-    w.raise(3);
-    let policy = ElectionPolicy::Freshest { answers_min: None };
-    w.create("g", GroupSpec { policy, ..plain() });
+    let mut w = vacant(None);
     let a = join(&mut w, "a");
     answer_in_full(&mut w, a, 0, 0);
     w.check("g", Phase::Active, Some(a));
