@@ -191,7 +191,8 @@ impl Log {
     pub(crate) fn truncate(&mut self, last: DataPosition) -> io::Result<()> {
         let (kept, dropped) =
             (self.entries).split_at(self.entries.partition_point(|it| it.at <= last));
-        // Only after an accepted loss. The values that they overwrote must come from the leader.
+        // An accepted loss can drop entries whose earlier values a compaction removed. Then only a
+        // full reload from the leader brings those back.
         let starts_anew = dropped.iter().any(|it| it.is_compacted);
         self.acknowledged = self.acknowledged.min(last);
         self.rewrite(lines(if starts_anew { &[] } else { kept })?)

@@ -23,7 +23,7 @@ struct Lead {
     barrier: Option<(Revision, u64)>,
     /// The version whose slots the other shard has acknowledged.
     given: Option<Revision>,
-    /// How far that shard's followers have got with them, in all.
+    /// The sum of the offsets of that shard's followers. A change means progress.
     copied: u64,
 }
 
@@ -316,7 +316,8 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         let barrier = match lead.barrier {
             Some((of, barrier)) if of == version => barrier,
             _ => {
-                // A merge deletes the giver, so only the receiver can tell a restored cluster.
+                // A merge deletes this copy, so the receiver's must show a restored cluster that
+                // the merge happened.
                 receiver.store_version(version)?;
                 receiver.filled = *token;
                 receiver.log.take_slots(*slots, &self.log)?;
@@ -353,7 +354,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         &mut self,
         remove: impl FnOnce(&mut L, Slots) -> io::Result<()>,
     ) -> io::Result<bool> {
-        // A merge may have finished before the assignment with the new slots arrives.
+        // Keys that a merge brought look like garbage until the next assignment lists their slots.
         let may_remove = self.token().is_some_and(|token| token != self.filled);
         match self.assignment.as_ref().filter(|_| may_remove) {
             Some(assignment) => remove(&mut self.log, assignment.slots).map(|()| true),

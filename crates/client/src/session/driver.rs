@@ -39,7 +39,7 @@ struct Stream {
     down: ApiStream<SessionDown>,
     /// The server's bound on clock rates, if it tells.
     drift: Option<DriftBound>,
-    /// The session's node, according to a server that tells its `drift`.
+    /// The session's node. Servers of 0.2.0 send neither this nor `drift`.
     node: Option<NodeName>,
 }
 

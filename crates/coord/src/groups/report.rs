@@ -85,7 +85,8 @@ impl State {
             Report::Failed => self.report_failed(cx, id, key, is_holder, is_successor),
             // Applies even if the handover was called off: belief has ended (protocol, section 3).
             Report::Released { position } if is_holder => {
-                // It has no token, so a deposed leader's longer tail would seem to have reached it.
+                // A released position has no token, so a deposed leader's longer tail would seem to
+                // have reached it.
                 let has_tokens = self.poll_memory(id).is_some_and(|it| it.has_tokens);
                 self.end_tenure(cx, id, Cause::Released, position.filter(|_| !has_tokens));
                 Ok(())

@@ -22,7 +22,8 @@ use crate::state::State;
 pub enum SetStep {
     /// Makes a node's loaded copy a member, in place of the one that it lost.
     Add(NodeName),
-    /// Takes a surplus replica out of the set, or has the leader confirm that it is not needed.
+    /// Takes a surplus replica out of the set. If it is no member, the leader confirms the set
+    /// unchanged, which allows its deletion.
     Remove(NodeName),
     /// Adopts the number of acknowledgements from the spec.
     Acks,
@@ -115,7 +116,7 @@ impl State {
         let is_dead_weight = is_member
             && !self.stands_as_member(id, node)
             && next.members.len() > next.acks as usize;
-        // For another copy the set stays the same, and the leader only shows that it is alive.
+        // Removing a non-member changes nothing, but the confirmation proves that the leader lives.
         let fits = (is_member || self.is_unvouched(id, node))
             && shard.replica_on(node)?.phase == ReplicaPhase::Surplus
             && self.leader_of(id) != Some(node)
@@ -149,7 +150,7 @@ impl State {
             let is_united = self.leader_of(other) == self.leader_of(id)
                 && giver.is_hosted()
                 && receiver.is_hosted()
-                // Each attempt copies the whole shard.
+                // It would be cancelled and retried, and each try copies the whole shard.
                 && !self.lacks_copies(other, &self.membership_of(other)?.set);
             (
                 is_united.then_some(giver.slots)?,
@@ -283,7 +284,8 @@ impl State {
         {
             let is_half = receiver.split_from.is_some();
             self.edit_membership(cx, other, |receiver| {
-                // Its copy may have stored the change's version, which would alarm a restore.
+                // The receiver's copy may have stored the dropped change's version. A restore would
+                // take that for a change after its snapshot.
                 receiver.version = version;
                 if is_half {
                     receiver.set = ReplicaSet::default();

@@ -182,7 +182,8 @@ impl State {
         if self.membership_of(id).and_then(|it| it.standing.get(node)) != Some(&standing) {
             self.edit_membership(cx, id, |it| {
                 it.standing.insert(node.clone(), standing);
-                // It may have restarted from an older disk.
+                // The last leader may be back with an older disk, so its answer alone proves
+                // nothing.
                 it.last_winner.take_if(|winner| winner.node == *node);
             });
             self.align_phases(cx, id);

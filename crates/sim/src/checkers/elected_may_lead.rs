@@ -34,7 +34,7 @@ pub struct Eligible {
     processes: BTreeMap<SessionId, Process>,
     /// Operators' admissions of nodes, which outlive sessions.
     admissions: BTreeMap<NodeName, NodeAdmission>,
-    /// Nodes that an operation may have drained.
+    /// Nodes that an operation may have drained, which `admissions` does not show.
     operated: BTreeSet<NodeName>,
     specs: BTreeMap<GroupName, GroupSpec>,
     /// The contenders of each group, without those that withdrew.
