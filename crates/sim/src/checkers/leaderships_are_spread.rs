@@ -52,7 +52,7 @@ impl Spread {
         };
         match (moved.next(), moved.next()) {
             (Some((group, Cause::Rebalanced)), None) if is_alone(group) => {
-                return self.on_moved(entry, group, after);
+                return self.on_moved(entry, group, before, after);
             }
             (Some(_), _) => return Ok(()),
             (None, _) => {}
@@ -88,7 +88,13 @@ impl Spread {
     }
 
     /// Checks a group that began to move by itself: to a higher priority, or a lower load.
-    fn on_moved(&mut self, entry: &AppliedEntry, key: &GroupKey, after: &State) -> Verdict {
+    fn on_moved(
+        &mut self,
+        entry: &AppliedEntry,
+        key: &GroupKey,
+        before: &State,
+        after: &State,
+    ) -> Verdict {
         let Some(group) = after.group(&key.name).filter(|group| group.key == *key) else {
             return Ok(());
         };
@@ -100,9 +106,13 @@ impl Spread {
             return Ok(());
         };
         self.moves += 1;
-        let priority = |session| group.contenders.get(&session).map(|c| c.priority);
         let holder = held.holder.expect("a draining tenure has a holder");
-        if priority(next.session) > priority(holder) {
+        let outranks = |group: &Group| {
+            let priority = |session| group.contenders.get(&session).map(|c| c.priority);
+            priority(next.session) > priority(holder)
+        };
+        // Deadlines fire before the entry's command, which may change the priorities.
+        if outranks(group) || before.group(&key.name).is_some_and(outranks) {
             return Ok(());
         }
         let node = |name: Option<&_>| name.and_then(|name| after.node(name));
