@@ -146,6 +146,10 @@ impl ApiState {
     ) -> Result<(Outcome, LogIndex), ApiError> {
         check_contract(contract)?;
         self.await_leader(caller).await?;
+        if command.feature_level() > self.publisher.version().state.feature_level() {
+            // The refusal would be final, and a server that has just started is behind its log.
+            self.version_at(Freshness::default()).await?;
+        }
         match self
             .calls
             .call(self.proposal(

@@ -1,15 +1,18 @@
 //! Operations: starting and steering them, and what their agents ask for.
 
-use quorate_coord::{Command, Operation, Reply, State, StepPhase};
+use std::sync::Arc;
+
+use quorate_coord::{Command, Operation, Rejection, Reply, State, StepPhase};
 use quorate_text::Text;
 use quorate_types::{Action, OperationNumber};
 use quorate_wire::api::{
-    AgentView, ApiError, ApiErrorKind, Caller, Done, ListOperations, OfferSteps, OperationList,
-    OperationStarted, OperationStatus, OperationView, ReportStep, StartOperation, SteerOperation,
-    StepOrders, StepStatus, StepView, TakeSteps,
+    AgentView, ApiError, ApiErrorKind, Caller, Done, Freshness, ListOperations, OfferSteps,
+    OperationList, OperationStarted, OperationStatus, OperationView, ReportStep, StartOperation,
+    SteerOperation, StepOrders, StepStatus, StepView, TakeSteps,
 };
 
-use super::{ApiState, unexpected};
+use super::{ApiState, refusal, unexpected};
+use crate::publish::Version;
 
 fn status(operation: &Operation) -> OperationStatus {
     match operation {
@@ -149,6 +152,33 @@ impl ApiState {
         self.done(caller, request.mutation, command).await
     }
 
+    /// The next version with other orders, if the session lives. Its id is not enough: a restored
+    /// cluster gives the ids after its snapshot to other sessions.
+    async fn version_for_agent(
+        &self,
+        caller: &Caller,
+        request: &TakeSteps,
+    ) -> Result<Arc<Version>, ApiError> {
+        let session = request.session;
+        let is_live =
+            |it: &Version| (it.state.session(session.id)).is_some_and(|it| it.key == session);
+        let mut version = self
+            .after(caller, session, request.known, State::ordered_at)
+            .await?;
+        if !is_live(&version) {
+            // A lagging server may not know the session yet.
+            version = self.version_at(Freshness::default()).await?;
+            let allowed = version.state.allow_session(&caller.principal, session);
+            allowed.map_err(|denied| refusal::of_rejection(&denied))?;
+        }
+        let unknown = Rejection::UnknownSession {
+            session: session.id,
+        };
+        is_live(&version)
+            .then_some(version)
+            .ok_or_else(|| refusal::of_rejection(&unknown))
+    }
+
     /// Answers from this server's own version: an agent that acts on an old order is refused when
     /// it reports, and the order's token protects what it changes.
     pub(super) async fn take_steps(
@@ -157,9 +187,7 @@ impl ApiState {
         request: TakeSteps,
     ) -> Result<StepOrders, ApiError> {
         let session = request.session;
-        let version = self
-            .after(caller, session, request.known, State::ordered_at)
-            .await?;
+        let version = self.version_for_agent(caller, &request).await?;
         let state = &version.state;
         Ok(StepOrders {
             orders: state.orders_for(session.id),

@@ -17,7 +17,7 @@ use crate::access::StandingRight;
 
 /// About the most bytes in one part of an update.
 const PART_BYTES: usize = 1024 * 1024;
-/// How often an idle watcher hears that its server is alive.
+/// How often an idle watcher hears that its server is alive, and reaches a leader.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
 type Sender = mpsc::Sender<Result<RouteUpdate, ApiError>>;
@@ -90,7 +90,11 @@ async fn watch(
         is_idle = false;
         tokio::select! {
             _ = assignments.changed() => {}
-            _ = idle.tick() => is_idle = true,
+            _ = idle.tick() => {
+                // A server that is cut off must not keep its watchers on old routes.
+                api.version_at(Freshness::default()).await?;
+                is_idle = true;
+            }
             batch = api.publisher.next(&mut place) => match batch {
                 Some(batch) => {
                     let names = batch.deltas().iter().map(|delta| &delta.group.name);

@@ -1,6 +1,7 @@
 //! The feature level on real servers: which server holds it back, and what is in force afterwards.
 
-use quorate_types::FeatureLevel;
+use quorate_types::{FeatureLevel, ShardSpec};
+use quorate_wire::api::{ApiErrorKind, CreateShards};
 
 use crate::support::*;
 
@@ -59,4 +60,37 @@ async fn one_server_that_is_told_to_holds_the_level_back_until_it_is_told_otherw
     create_names(&cluster.client(1).await, &names("raised", 3)).await;
     cluster.converge().await;
     reached(&cluster, NEWEST).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_has_just_started_refuses_nothing_by_the_level_of_its_snapshot() {
+    let mut cluster = Cluster::start(3).await;
+    reached(&cluster, NEWEST).await;
+    cluster.converge().await;
+    for round in 0..5 {
+        (0..3).for_each(|at| cluster.kill(at));
+        (0..3).for_each(|at| cluster.restart(at));
+        let create = async |at: usize| {
+            let create = CreateShards {
+                mutation: mutation(),
+                set: group(&format!("s{round}-{at}")),
+                count: 1,
+                spec: ShardSpec::default(),
+            };
+            cluster
+                .client(at)
+                .await
+                .create_shards(create, TIMEOUT)
+                .await
+        };
+        for answer in futures_util::future::join_all((0..3).map(create)).await {
+            assert!(
+                answer
+                    .as_ref()
+                    .err()
+                    .is_none_or(|it| it.kind != ApiErrorKind::NewerContract),
+                "{answer:?}"
+            );
+        }
+    }
 }

@@ -1,8 +1,10 @@
-//! What servers tell the hosts of shards.
+//! What servers tell the hosts of shards, their agents, and their clients.
 
+use futures_util::StreamExt;
 use quorate_types::{Revision, SessionId, ShardSpec};
 use quorate_wire::api::{
-    ApiError, ApiErrorKind, CreateShards, HostShards, SessionKey, ShardNews, TakeShards,
+    ApiError, ApiErrorKind, CreateShards, HostShards, SessionKey, ShardNews, TakeShards, TakeSteps,
+    WatchRoutes,
 };
 
 use crate::support::*;
@@ -106,4 +108,39 @@ async fn taking_shards_for_an_ended_or_unknown_session_is_an_error() {
     for answer in futures_util::future::join_all(answers).await {
         assert_eq!(answer.unwrap_err().kind, ApiErrorKind::UnknownSession);
     }
+}
+
+/// A restored cluster gives the id of a lost session to another one, whose steps it must not get.
+#[tokio::test(flavor = "multi_thread")]
+async fn taking_steps_with_only_the_id_of_a_live_session_is_an_error() {
+    let cluster = Cluster::start(1).await;
+    let (_node, live, _) = host(&cluster).await;
+    let session = SessionKey {
+        created: live.created.next(),
+        ..live
+    };
+    let request = TakeSteps {
+        session,
+        known: Revision::ZERO,
+    };
+    let answer = cluster.client(0).await.take_steps(request, PATIENCE).await;
+    assert_eq!(answer.unwrap_err().kind, ApiErrorKind::UnknownSession);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn server_without_a_leader_gives_its_last_routes_and_ends_the_watch() {
+    let mut cluster = Cluster::start(3).await;
+    let _host = host(&cluster).await;
+    cluster.converge().await;
+    let leader = cluster.leader().await;
+    cluster.kill(leader);
+    cluster.kill((leader + 2) % 3);
+    let client = cluster.client((leader + 1) % 3).await;
+    let request = WatchRoutes::new(group("data"), Revision::ZERO);
+    let mut updates = client.watch_routes(request).await.unwrap();
+    assert_eq!(updates.next().await.unwrap().unwrap().routes.len(), 4);
+    let ended = tokio::time::timeout(PATIENCE, updates.next())
+        .await
+        .unwrap();
+    assert_eq!(ended.unwrap().unwrap_err().kind, ApiErrorKind::NoLeader);
 }
