@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_client::{Client, ClientOptions, ErrorKind, NodeName};
+use quorate_client::{ApiErrorKind, Client, ClientOptions, ErrorKind, NodeName};
 use quorate_store::node::{NodeOptions, run};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
@@ -21,13 +21,21 @@ async fn main() -> anyhow::Result<()> {
     let endpoints = std::env::var("QUORATE_ENDPOINTS");
     let endpoints = endpoints.unwrap_or_else(|_| "http://127.0.0.1:2379".to_owned());
     let endpoints: Vec<String> = endpoints.split(',').map(str::to_owned).collect();
-    let client = Client::connect(&endpoints, ClientOptions::default()).await?;
+    let client = Client::lazy(&endpoints, ClientOptions::default())?;
     let set = quorate_store::set();
     let spec = quorate_store::spec(600_000);
-    match client.create_shards(&set, 12, spec).await {
-        // Another node was first, or an operator has to create the set.
-        Err(error) if matches!(error.kind(), ErrorKind::Conflict | ErrorKind::Denied) => {}
-        created => drop(created?),
+    while let Err(error) = client.create_shards(&set, 12, spec.clone()).await {
+        match error.kind() {
+            // Another node was first, or an operator has to create the set.
+            ErrorKind::Conflict | ErrorKind::Denied => break,
+            ErrorKind::Retry | ErrorKind::Unknown => eprintln!("waiting for the servers: {error}"),
+            // A new cluster has its features a moment after its first leader.
+            _ if error.api_kind() == Some(ApiErrorKind::NewerContract) => {
+                eprintln!("waiting for the servers: {error}");
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            _ => return Err(error.into()),
+        }
     }
     let stop = Arc::new(Notify::new());
     let stopped = Arc::clone(&stop);
