@@ -431,7 +431,8 @@ impl State {
             let Some(own) = own else {
                 // Level 2 keeps no orders, so there the absence has to do.
                 let is_ordered = !self.has_planners()
-                    || (self.shards.removed.get(&id)).is_some_and(|it| it.contains(node));
+                    || shard.replica_on(node).is_none()
+                        && (self.shards.removed.get(&id)).is_some_and(|it| it.contains(node));
                 if is_ordered && !self.shards.sets[&shard.set].is_restored {
                     others.push(name.clone());
                 }

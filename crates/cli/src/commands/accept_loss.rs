@@ -55,6 +55,10 @@ impl AcceptLossArgs {
             output::line("no group is blocked for lack of data")?;
         } else {
             output::table(&table(blocked))?;
+            if blocked.groups.iter().all(|it| it.survivor.is_none()) {
+                output::line("\nNobody could lead yet; `quorate why GROUP` tells more.")?;
+                return Ok(0);
+            }
             output::line(format!(
                 "\nWrites after these positions would be lost, even if their nodes return. If those \
                  nodes are gone for\ngood, and stopped, run this command again with `--yes --seen {}`.",

@@ -161,6 +161,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
     pub fn unassign(&mut self) {
         self.assignment = None;
         self.lead = None;
+        self.is_caught_up = false;
     }
 
     /// Fences out earlier leaders, and returns the answer to a poll.

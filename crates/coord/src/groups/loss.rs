@@ -6,7 +6,7 @@ use quorate_types::{DataPosition, GroupName, NodeName, Phase, Revision};
 
 use super::elect::{Bid, best};
 use super::group::{Criterion, Group};
-use super::tally::PollBlock;
+use super::tally::{Electorate, PollBlock, Tally};
 use crate::context::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
@@ -20,6 +20,9 @@ pub struct BlockedGroup {
     pub block: PollBlock,
     /// The contender that would lead, and its position.
     pub survivor: Option<(NodeName, DataPosition)>,
+    /// A live node whose data may be the newest, and that cannot lead or has not answered. No loss
+    /// is accepted while there is one.
+    pub awaited: Option<NodeName>,
 }
 
 impl State {
@@ -46,6 +49,7 @@ impl State {
                 group: group.key.name.clone(),
                 block: self.lasting_block(group)?,
                 survivor: self.survivor(group).map(|(bid, at)| (bid.node, at)),
+                awaited: self.awaited_copy(group, &self.tally(group, true)),
             })
         });
         Ok(blocked.collect())
@@ -57,10 +61,37 @@ impl State {
         self.decide_poll(group, true).err()
     }
 
-    /// The electable contender with the highest answer, whether or not that counts as a vote. There
-    /// is none before all have answered: the first answer of a round may be of an empty disk.
+    /// A live node that may have newer data than every electable contender. Electing one of those
+    /// would erase that data, although nobody has given it up.
+    fn awaited_copy(&self, group: &Group, tally: &Tally) -> Option<NodeName> {
+        let members = match self.shard_electorate(group) {
+            Some(Electorate::Members { set, .. }) => &set.members[..],
+            _ => &[],
+        };
+        // A member that lacks a required label follows, but cannot contend.
+        let unheard = members.iter().map(|it| &it.node).find(|node| {
+            let session = self.node(node).and_then(|it| self.session(it.session?));
+            session.is_some_and(|it| !it.revoked)
+                && tally.answers.iter().all(|it| it.node != **node)
+        });
+        let highest = tally.answers.iter().max_by_key(|it| {
+            let is_electable = self.bid_for_its_data(group, it.session).is_some();
+            (it.full.position, is_electable)
+        });
+        let unelectable = highest.filter(|it| self.bid_for_its_data(group, it.session).is_none());
+        (tally
+            .silent
+            .first()
+            .or(unheard)
+            .or(unelectable.map(|it| &it.node)))
+        .cloned()
+    }
+
+    /// The contender with the highest answer, whether or not that counts as a vote. There is none
+    /// before all have answered: the first answer of a round may be of an empty disk.
     fn survivor(&self, group: &Group) -> Option<(Bid, DataPosition)> {
-        let tally = Some(self.tally(group, true)).filter(|it| it.silent.is_empty())?;
+        let tally =
+            Some(self.tally(group, true)).filter(|it| self.awaited_copy(group, it).is_none())?;
         self.check_tokens(group, &tally).ok()?;
         let bids = tally.answers.iter().filter_map(|answer| {
             let bid = self.bid_for_its_data(group, answer.session)?;
@@ -73,8 +104,9 @@ impl State {
         Some((bid, highest))
     }
 
-    /// Elects the survivor of each blocked group that has had no leader, and lost no contender,
-    /// since the revision `seen`. So an approval that comes late cannot accept a greater loss.
+    /// Elects the survivor of each blocked group that has been in the same poll, and lost no
+    /// contender or copy, since the revision `seen`. So an approval that comes late cannot accept a
+    /// greater loss, or that of a group which the preview did not list.
     pub(crate) fn accept_loss(
         &mut self,
         cx: &mut Context<'_>,

@@ -29,8 +29,12 @@ impl State {
             "{:?} is polled without contenders",
             group.key
         );
-        if self.poll_memory(id).is_some() {
-            self.poll_memory_mut(id).answers.clear();
+        if self.has_planners() {
+            let memory = self.poll_memory_mut(id);
+            memory.answers.clear();
+            if !std::mem::take(&mut memory.repeats) {
+                self.note_poll_changed(id);
+            }
         }
         self.grant(cx, id, Phase::Polling, None, asked.clone());
         for session in asked.keys() {
@@ -81,7 +85,7 @@ impl State {
         }
         let is_last = tenure.asked.len() == 1;
         if self.has_planners() {
-            self.poll_memory_mut(id).changed = self.revision_next();
+            self.note_poll_changed(id);
         }
         if is_last {
             return self.end_tenure(cx, id, Cause::Failed, None);
@@ -106,7 +110,12 @@ impl State {
         };
         match elected {
             Some((bid, criterion)) => self.elect_polled(cx, id, &bid, criterion, false),
-            None if at_deadline => self.end_tenure(cx, id, Cause::Overdue, None),
+            None if at_deadline => {
+                if self.has_planners() {
+                    self.poll_memory_mut(id).repeats = true;
+                }
+                self.end_tenure(cx, id, Cause::Overdue, None);
+            }
             None => {}
         }
     }

@@ -30,8 +30,11 @@ pub(super) struct PollMemory {
     pub(super) answers: Vec<(SessionId, PollAnswer)>,
     /// The successor of a handover that ends in a poll.
     pub(super) heir: Option<NodeName>,
-    /// When a leader's tenure last ended, or a contender left a poll.
+    /// When accepting a loss last came to mean something else: a tenure ended, a poll began, or a
+    /// contender left it or lost its copy.
     pub(super) changed: Revision,
+    /// The next round repeats one that elected nobody, so it is the same poll.
+    pub(super) repeats: bool,
     /// Whether the nodes keep positions: a poll had a full answer, or one above 0.
     pub(super) has_seen_data: bool,
     /// Whether a node ever gave a full answer, which can have a token.
@@ -101,6 +104,11 @@ impl State {
 
     pub(super) fn poll_memory_mut(&mut self, id: GroupId) -> &mut PollMemory {
         Arc::make_mut(self.groups.polls.0.entry(id).or_default())
+    }
+
+    /// Voids what operators have seen of a group's poll: see `accept_loss`.
+    pub(crate) fn note_poll_changed(&mut self, id: GroupId) {
+        self.poll_memory_mut(id).changed = self.revision_next();
     }
 
     pub(super) fn forget_polls(&mut self, id: GroupId) {

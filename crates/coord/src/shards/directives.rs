@@ -182,6 +182,7 @@ impl State {
                 .removed
                 .entry(id)
                 .or_default();
+            nodes.retain(|it| it != node);
             if nodes.len() == REPLICAS_MAX as usize {
                 nodes.remove(0);
             }
@@ -214,12 +215,11 @@ impl State {
         }
     }
 
-    /// Withdraws the order to delete a copy, because its node hosts the shard again.
+    /// Withdraws the order to delete a copy, because its node hosts the shard again. The order for
+    /// a released node only rests: a replica that is dropped before it was told causes no new one.
     fn cancel_deletion(&mut self, id: GroupId, node: &NodeName) {
         if let Some(key) = self.shard_key(id) {
             self.sets_mut().deletions.remove(&(node.clone(), key));
-        } else if let Some(nodes) = Arc::make_mut(&mut self.shards).removed.get_mut(&id) {
-            nodes.retain(|it| it != node);
         }
     }
 }

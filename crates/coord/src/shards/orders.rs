@@ -270,6 +270,25 @@ impl State {
         if middle == shard.slots.from {
             return Err(cannot(name, Message::SingleSlot));
         }
+        // The planner would call the split off at once.
+        let is_lost = |node: &&NodeName| {
+            (self.shards.hosts.get(*node)).is_none_or(|it| it.is_lost(&set.spec, self.cluster_time))
+        };
+        if let Some(node) = shard
+            .wanted()
+            .find(is_lost)
+            .filter(|_| self.has_replica_set(id))
+        {
+            let node = node.clone();
+            let is_drained = self.shards.hosts.get(&node).is_some_and(|it| it.is_drained);
+            return Err(cannot(
+                name,
+                match is_drained {
+                    true => Message::HostDrained { node },
+                    false => Message::HostAway { node },
+                },
+            ));
+        }
         let mut number = set.last + 1;
         // Somebody may have given an ordinary group that name.
         while self.has_planners() && self.group(&shard_name(&shard.set, number)).is_some() {

@@ -214,13 +214,15 @@ fn advance_moves(draft: &mut Draft<ShardAction>) {
         .iter()
         .map(|id| (*id, &state.shards.shards[id]))
         .collect();
-    let mut loading: BTreeMap<&NodeName, u32> = BTreeMap::new();
+    // Copies without a leader to copy from have places of their own, or they would hold up repairs.
+    let has_source = |id| !state.has_replica_set(id) || state.poll_block(state.by_id(id)).is_none();
+    let mut loading: BTreeMap<(&NodeName, bool), u32> = BTreeMap::new();
     for (id, shard) in &moving {
         for replica in &shard.replicas {
             if let Some(at) = state.stuck_at(*id, replica)
                 && at > state.cluster_time
             {
-                *loading.entry(&replica.node).or_default() += 1;
+                *loading.entry((&replica.node, has_source(*id))).or_default() += 1;
                 draft.wake_by(at);
             }
         }
@@ -229,14 +231,18 @@ fn advance_moves(draft: &mut Draft<ShardAction>) {
     for (id, shard) in moving {
         let name = || state.by_id(id).key.name.clone();
         let loads_max = state.shards.sets[&shard.set].spec.loads_max;
+        let has_source = has_source(id);
         let mut is_busy = is_changing(&state, id, shard);
         for replica in in_retiring_order(&state, shard) {
             let node = &replica.node;
             let is_queued = replica.phase == ReplicaPhase::Planned
-                && (is_busy || loading.get(node).is_some_and(|count| *count >= loads_max));
+                && (is_busy
+                    || loading
+                        .get(&(node, has_source))
+                        .is_some_and(|count| *count >= loads_max));
             if !is_queued && let Some(step) = state.safe_step(id, shard, replica) {
                 if step == ReplicaStep::Load {
-                    *loading.entry(node).or_default() += 1;
+                    *loading.entry((node, has_source)).or_default() += 1;
                     is_busy = is_complete(&state, id, shard);
                 }
                 draft.propose(ShardAction::Replica {

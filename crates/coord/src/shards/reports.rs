@@ -168,6 +168,9 @@ impl State {
         if known == Some(data) {
             return Ok(());
         }
+        if known.is_some() {
+            self.note_poll_changed(id);
+        }
         if self.by_id(id).holder() == Some(key.id) {
             // The leader has lost the copy that it was elected for.
             self.stop_tenure(cx, id, Cause::Ordered);

@@ -147,7 +147,10 @@ impl State {
                 NodeAdmission::Cordoned => Some(format!("node {node:?} is no longer cordoned")),
                 NodeAdmission::Draining => Some(format!("node {node:?} is no longer drained")),
             });
-        closed.unwrap_or_else(|| "enough others can lead".to_owned())
+        closed.unwrap_or_else(|| match self.by_id(id).pending {
+            Some(_) => "a handover is over; see `quorate why`".to_owned(),
+            None => "enough others can lead".to_owned(),
+        })
     }
 
     /// What an order would do.

@@ -208,6 +208,24 @@ fn loss_is_not_accepted_once_the_survivor_that_was_shown_has_left() {
 }
 
 #[test]
+fn loss_is_not_accepted_for_a_group_that_the_preview_did_not_list() {
+    let (mut w, all) = led(Some(2));
+    w.expire(&all);
+    let seen = w.revision();
+    assert_eq!(w.state.blocked_groups(&group("g")).unwrap(), []);
+    let b = join(&mut w, "b");
+    answer(&mut w, b, 1);
+    accept_loss(&mut w, seen).unwrap_err();
+    // Later rounds of the same poll do not void a preview.
+    let (seen, round) = (w.revision(), w.group("g").tenure_key());
+    while w.group("g").tenure_key() == round {
+        w.advance(1_000);
+    }
+    answer(&mut w, b, 1);
+    accept_loss(&mut w, seen).unwrap();
+}
+
+#[test]
 fn empty_newcomer_does_not_stand_in_for_a_voter_that_has_just_left() {
     let (mut w, [a, b, c]) = led(None);
     w.expire(&[b]);

@@ -64,7 +64,11 @@ impl ApiState {
         let blocked = blocked.map_err(|rejection| refusal::of_rejection(&rejection))?;
         let groups = blocked.into_iter().map(|it| {
             let (survivor, position) = it.survivor.unzip();
-            let reason = explain::poll_block(&it.block);
+            let mut reason = explain::poll_block(&it.block);
+            if let Some(node) = it.awaited {
+                reason +=
+                    &format!("; {node} is alive and may have newer data: let it lead, or stop it");
+            }
             BlockedGroup::new(it.group, reason, survivor, position.unwrap_or_default())
         });
         Ok(BlockedList::new(version.state.revision(), groups.collect()))

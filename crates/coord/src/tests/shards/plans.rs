@@ -288,3 +288,22 @@ fn merge_is_called_off_if_its_replicas_are_too_few_to_elect_a_leader() {
     fleet.world.advance(1_500);
     assert_eq!(fleet.nodes_of("s/0001"), ["a1", "b1"]);
 }
+
+#[test]
+fn order_to_delete_outlives_a_replica_that_was_planned_and_dropped_again() {
+    let mut fleet = retiring();
+    fleet.world.answer_all();
+    assert!(fleet.steps("a1", ReplicaStep::Remove));
+    let ordered = |fleet: &Fleet| {
+        let news = fleet
+            .world
+            .state
+            .shards_for(fleet.sessions["a1"], Revision::ZERO);
+        news.unwrap().others.len()
+    };
+    assert_eq!(ordered(&fleet), 1);
+    assert!(fleet.assigns(&["a1", "b1"]));
+    assert_eq!(ordered(&fleet), 0);
+    assert!(fleet.assigns(&["a2", "b1"]));
+    assert_eq!(ordered(&fleet), 1);
+}

@@ -42,7 +42,12 @@ impl Stores {
     }
 
     fn join(&mut self, name: &'static str, stored: Vec<ShardKey>) {
-        let (session, set) = (self.world.open(name), group("s"));
+        let session = self.world.open(name);
+        self.host(name, session, stored);
+    }
+
+    fn host(&mut self, name: &'static str, session: SessionKey, stored: Vec<ShardKey>) {
+        let set = group("s");
         self.sessions.insert(name, session);
         done(
             &self
@@ -300,4 +305,68 @@ fn set_that_is_short_of_its_new_size_acknowledges_by_majority() {
     stores.run(20);
     let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
     assert_eq!((set.members.len(), set.acks), (2, 1));
+}
+
+#[test]
+fn split_that_would_be_called_off_at_once_is_refused() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let lost = stores.sessions.remove("c").unwrap();
+    stores.world.expire(&[lost]);
+    stores.world.advance(61_000);
+    stores.run(20);
+    let order = ShardOrder::Split {
+        shard: group(LOWER),
+    };
+    let refused = stores.world.apply(Command::SteerShards { order });
+    let why = refused.unwrap_err().to_string();
+    assert!(why.contains("node \"c\" is away"), "{why}");
+}
+
+#[test]
+fn loss_is_not_accepted_while_a_live_member_that_cannot_lead_has_the_data() {
+    for restarts in [false, true] {
+        let mut stores = Stores::new(&["a", "b", "c"], 1);
+        let [a, b, c] = ["a", "b", "c"].map(|it| stores.sessions[it]);
+        let labels = [("zone".to_owned(), "c".to_owned())];
+        let spec = quorate_types::GroupSpec {
+            require: labels.clone().into(),
+            ..stores.world.group(LOWER).spec.as_ref().clone()
+        };
+        let (name, expected) = (group(LOWER), None);
+        let update = Command::UpdateGroup {
+            group: name.clone(),
+            spec,
+            expected,
+        };
+        stores.world.apply(update).unwrap();
+        stores.world.expire(&[a, c]);
+        if restarts {
+            stores.world.expire(&[b]);
+            stores.join("b", vec![stores.key(LOWER)]);
+        }
+        let mut wiped = node_spec("c");
+        wiped.labels = labels.into();
+        let c = stores.world.open_spec(wiped);
+        stores.host("c", c, Vec::new());
+        stores.stand(c, LOWER, c.id.0);
+        if stores.world.group(LOWER).holder() == Some(b.id) {
+            stores.depose(LOWER);
+        }
+        stores.answer(c, LOWER, 0, 0);
+        if !restarts {
+            stores.answer(b, LOWER, 1, 40);
+        }
+        let blocked = stores.world.state.blocked_groups(&name).unwrap();
+        assert_eq!(
+            (&blocked[0].survivor, &blocked[0].awaited),
+            (&None, &Some(node("b")))
+        );
+        let accept = |stores: &mut Stores| {
+            let (name, seen) = (name.clone(), stores.world.revision());
+            (stores.world).apply(Command::Shards(ShardCommand::AcceptLoss { name, seen }))
+        };
+        accept(&mut stores).unwrap_err();
+        stores.world.expire(&[stores.sessions["b"]]);
+        accept(&mut stores).unwrap();
+    }
 }
