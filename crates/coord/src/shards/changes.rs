@@ -9,9 +9,9 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::ReplicaPhase;
 use super::requests::Trigger;
 use super::sets::acks_of;
+use super::{Replica, ReplicaPhase};
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::state::State;
@@ -20,7 +20,8 @@ use crate::state::State;
 /// end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SetStep {
-    /// Makes a node's loaded copy a member, in place of the one that it lost.
+    /// Makes a node's loaded copy a member, in place of the one that it lost. If the leader could
+    /// not confirm that for lack of followers, all loaded copies join together.
     Add(NodeName),
     /// Takes a surplus replica out of the set. If it is no member, the leader confirms the set
     /// unchanged, which allows its deletion.
@@ -95,25 +96,44 @@ impl State {
         members.filter(|it| it.node != *node).cloned().collect()
     }
 
-    fn with_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
-        let phase = self.shards.shards[&id].replica_on(node)?.phase;
+    /// A node's copy, if it has loaded and is to become a member.
+    fn loaded_copy(&self, id: GroupId, replica: &Replica) -> Option<Member> {
+        let node = &replica.node;
         let copy = self.standing_copy(id, node).filter(|it| it.is_loaded)?;
-        let mut members = self.members_except(id, node);
-        members.push(Member {
+        let fits = matches!(replica.phase, ReplicaPhase::Loading { .. })
+            && self.leader_of(id) != Some(node);
+        fits.then(|| Member {
             node: node.clone(),
             data: copy.data,
-        });
-        let fits =
-            matches!(phase, ReplicaPhase::Loading { .. }) && self.leader_of(id) != Some(node);
-        fits.then(|| self.change_to(id, members))?
+        })
+    }
+
+    fn with_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
+        let shard = &self.shards.shards[&id];
+        let with = |added: Vec<Member>| {
+            let mut members = self.membership_of(id)?.set.members.clone();
+            members.retain(|old| added.iter().all(|it| it.node != old.node));
+            members.extend(added);
+            self.change_to(id, members)
+        };
+        let all = shard
+            .replicas
+            .iter()
+            .filter_map(|it| self.loaded_copy(id, it));
+        with(vec![self.loaded_copy(id, shard.replica_on(node)?)?]).or_else(|| with(all.collect()))
     }
 
     fn without_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
         let shard = &self.shards.shards[&id];
         let is_member = self.membership_of(id)?.set.member_on(node).is_some();
         let next = self.next_set(id, self.members_except(id, node));
-        // A copy that is away or lost only raises the number of answers that a poll needs.
+        let spec = &self.shards.sets[&shard.set].spec;
+        let is_lost = self.standing_copy(id, node).is_some()
+            || (self.shards.hosts.get(node)).is_none_or(|it| it.is_gone(spec, self.cluster_time));
+        // A copy that is lost or replaced only raises the number of answers that a poll needs. One
+        // whose node restarts is needed until its replacement has loaded.
         let is_dead_weight = is_member
+            && (is_lost || next.members.len() >= spec.replicas as usize)
             && !self.stands_as_member(id, node)
             && next.members.len() > next.acks as usize;
         // Removing a non-member changes nothing, but the confirmation proves that the leader lives.

@@ -72,12 +72,30 @@ impl State {
         let orders = self.shards.replica_sets.deletions.iter();
         let deletions = orders
             .filter(|((of, _), set)| of == node && sets.contains(set))
+            // The shard may have been merged away, and all copies of its heir lost since. Then
+            // this is the last copy of its keys: see `resend_deletions`.
+            .filter(|((_, shard), _)| self.find_by_key(shard).is_some())
             .map(|((_, shard), _)| ReplicaDirective::Delete(shard.clone()));
         let shards = self.shards.shards.iter();
         let assignments = shards
             .filter(|(_, shard)| sets.contains(&shard.set))
             .filter_map(|(id, shard)| self.assignment(*id, shard.replica_on(node)?));
         deletions.chain(assignments).collect()
+    }
+
+    /// Repeats the orders to delete copies of shards that have ended, which their nodes have
+    /// missed. Only an operator asks for this, and only while all of the set's keys are served.
+    pub(super) fn resend_deletions(&mut self, cx: &mut Context<'_>, set: &GroupName) {
+        let is_served = |id: &GroupId| self.by_id(*id).phase.is_believed();
+        if !self.shards_of(set).iter().all(is_served) {
+            return;
+        }
+        for ((node, shard), of) in self.shards.replica_sets.deletions.clone() {
+            if of == *set && self.gets_directives(&node, set) && self.find_by_key(&shard).is_none()
+            {
+                self.direct_node(cx, &node, ReplicaDirective::Delete(shard));
+            }
+        }
     }
 
     /// Sends each changed shard to its nodes, once for each revision.

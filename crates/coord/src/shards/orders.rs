@@ -91,6 +91,7 @@ impl State {
                         self.edit_shard(cx, id, |_| ());
                     }
                 }
+                self.resend_deletions(cx, set);
                 self.request_placement(cx, set, Trigger::Rebalance);
             }
             ShardOrder::Drain { node } => self.drain_host(cx, node, true)?,

@@ -23,6 +23,8 @@ pub(crate) struct Place {
     pub(crate) is_lost: bool,
     /// Whether it is lost for good, so that even data that only it has cannot be waited for.
     pub(crate) is_gone: bool,
+    /// Whether a copy to it has stalled, so that it gets only what no other node can host.
+    pub(crate) is_stalled: bool,
 }
 
 /// A shard, with its nodes by their places.
@@ -36,6 +38,8 @@ pub(crate) struct Placed {
     pub(crate) spare: Vec<usize>,
     /// Nodes that have not loaded it yet, so that choosing others costs no copy.
     pub(crate) empty: Vec<usize>,
+    /// Nodes that are loading it. Moving that for balance would throw their progress away.
+    pub(crate) loading: Vec<usize>,
     /// Nodes whose copy has made no progress for too long.
     pub(crate) stalled: Vec<usize>,
     /// Nodes that cannot get it now.
@@ -89,7 +93,12 @@ impl Plan<'_> {
                     .flat_map(|it| (it as u64).to_le_bytes()),
             );
             let load = (self.relative(*node), self.elsewhere(*node));
-            (!shard.spare.contains(node), load, tie)
+            (
+                !shard.spare.contains(node),
+                self.places[*node].is_stalled,
+                load,
+                tie,
+            )
         })
     }
 
@@ -148,11 +157,12 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
             plan.load[from] -= u64::from(shard.load);
         }
     }
-    let receivers = match is_thorough {
+    let mut receivers = match is_thorough {
         true => (0..places.len()).filter(|it| places[*it].is_open).collect(),
         false => underloaded(&plan, shards),
     };
     take_back(&mut plan, shards, &receivers);
+    receivers.retain(|node| !places[*node].is_stalled);
     even_out(&mut plan, shards, receivers);
     fill_idle_nodes(&mut plan, shards);
 }
@@ -197,7 +207,8 @@ fn take_back(plan: &mut Plan<'_>, shards: &mut [Placed], receivers: &BTreeSet<us
 /// least.
 fn fill_idle_nodes(plan: &mut Plan<'_>, shards: &mut [Placed]) {
     let places = plan.places;
-    let is_idle = |node: &usize| places[*node].is_open && plan.load[*node] == 0;
+    let is_idle =
+        |node: &usize| places[*node].is_open && !places[*node].is_stalled && plan.load[*node] == 0;
     let mut idle: Vec<_> = (0..places.len()).filter(is_idle).collect();
     idle.sort_by_key(|node| plan.elsewhere(*node));
     for to in idle {
@@ -225,7 +236,7 @@ fn even_out(plan: &mut Plan<'_>, shards: &mut [Placed], mut open: BTreeSet<usize
     }
     let mut hosted: Vec<Vec<usize>> = vec![Vec::new(); plan.places.len()];
     for (at, shard) in shards.iter().enumerate().filter(|(_, it)| !it.stays) {
-        for node in &shard.nodes {
+        for node in shard.nodes.iter().filter(|it| !shard.loading.contains(it)) {
             hosted[*node].push(at);
         }
     }
@@ -272,6 +283,7 @@ mod tests {
             is_open: true,
             is_lost: false,
             is_gone: false,
+            is_stalled: false,
         };
         (0..nodes).map(place).collect()
     }
@@ -292,6 +304,24 @@ mod tests {
             hosted.count()
         };
         (0..places.len()).map(on).collect()
+    }
+
+    #[test]
+    fn node_whose_copies_stall_is_not_filled_again_and_takes_no_copy_under_way() {
+        let mut places = zones(6);
+        let mut shards = placed(&places, 20);
+        for shard in shards.iter_mut().filter(|it| it.nodes.contains(&2)) {
+            (shard.empty, shard.stalled) = (vec![2], vec![2]);
+        }
+        places[2].is_stalled = true;
+        place(&places, &mut shards, REPLICAS, true);
+        assert_eq!(counts(&places, &shards)[2], 0);
+        places[2].is_stalled = false;
+        for shard in &mut shards {
+            (shard.empty, shard.loading, shard.stalled) = (vec![5], vec![5], Vec::new());
+        }
+        place(&places, &mut shards, REPLICAS, true);
+        assert_eq!(counts(&places, &shards)[5], 20);
     }
 
     fn check(places: &[Place], shards: &[Placed]) {

@@ -111,6 +111,15 @@ fn places(state: &State, set: &GroupName) -> (Vec<NodeName>, Vec<Place>) {
             *elsewhere.entry(node).or_default() += 1;
         }
     }
+    let moving = state
+        .shards
+        .moving
+        .iter()
+        .filter(|id| state.shards.shards[*id].set == *set);
+    let loads = moving.flat_map(|id| stalled_loads(state, *id));
+    let stalled: BTreeSet<_> = loads
+        .filter_map(|(node, at)| (at <= now).then_some(node))
+        .collect();
     let hosts = state.shard_hosts().filter(|(_, it)| it.sets.contains(set));
     let places = hosts.enumerate().map(|(at, (node, host))| {
         let value = spec.spread.as_ref().map_or(at, |label| {
@@ -123,6 +132,7 @@ fn places(state: &State, set: &GroupName) -> (Vec<NodeName>, Vec<Place>) {
             is_open: host.is_open(spec),
             is_lost: host.is_lost(spec, now),
             is_gone: host.is_gone(spec, now),
+            is_stalled: stalled.contains(node),
         };
         (node.clone(), place)
     });
@@ -173,13 +183,20 @@ fn assignments(
                 .filter_map(|it| nodes.binary_search(&it.node).ok())
                 .collect()
         };
+        // What waits in line behind a stalled copy would stall too.
+        let queued: Vec<usize> = on(|it| it.phase == ReplicaPhase::Planned);
+        let queued = queued.into_iter().filter(|at| places[*at].is_stalled);
         Placed {
             load: shard.load,
+            loading: match state.has_replica_set(**id) && state.by_id(**id).was_led() {
+                true => on(|it| matches!(it.phase, ReplicaPhase::Loading { .. })),
+                false => Vec::new(),
+            },
             nodes: on(Replica::is_wanted),
             spare: on(|it| it.phase == ReplicaPhase::Surplus),
             barred: on(|it| it.phase == ReplicaPhase::Leaving),
             empty: on(|it| !it.has_data()),
-            stalled: stalled.collect(),
+            stalled: stalled.chain(queued).collect(),
             stays: shard.split_from.is_some(),
         }
     });
@@ -208,12 +225,14 @@ fn assignments(
 /// Proposes each safe step of a moving replica, but only `loads_max` loads at once on a node.
 fn advance_moves(draft: &mut Draft<ShardAction>) {
     let state = draft.state.clone();
-    let moving: Vec<_> = state
+    let mut moving: Vec<_> = state
         .shards
         .moving
         .iter()
         .map(|id| (*id, &state.shards.shards[id]))
         .collect();
+    // Repairs come before moves for balance.
+    moving.sort_by_cached_key(|(id, shard)| is_complete(&state, *id, shard));
     // Copies without a leader to copy from have places of their own, or they would hold up repairs.
     let has_source = |id| !state.has_replica_set(id) || state.poll_block(state.by_id(id)).is_none();
     let mut loading: BTreeMap<(&NodeName, bool), u32> = BTreeMap::new();

@@ -103,7 +103,7 @@ impl State {
         }
     }
 
-    fn find_by_key(&self, key: &ShardKey) -> Option<GroupId> {
+    pub(super) fn find_by_key(&self, key: &ShardKey) -> Option<GroupId> {
         let id = self.group_id(&key.name)?;
         (self.membership_of(id)?.id == key.id).then_some(id)
     }

@@ -198,7 +198,9 @@ pub(super) fn poll_block(block: &coord::PollBlock) -> String {
             "{node} has the highest offset, but no token; let it answer with one, or stop it"
         ),
         PollBlock::NewAtSnapshot => {
-            "it had no copies yet in the restored snapshot, so other nodes may have its data".into()
+            "it had no copies yet in the restored snapshot, so its data may be on other nodes, or \
+             in files with an earlier id, which no poll sees"
+                .into()
         }
     }
 }

@@ -370,3 +370,84 @@ fn loss_is_not_accepted_while_a_live_member_that_cannot_lead_has_the_data() {
         accept(&mut stores).unwrap();
     }
 }
+
+#[test]
+fn node_that_missed_a_merge_keeps_its_copy_until_a_rebalance_of_a_served_set() {
+    for are_others_lost in [true, false] {
+        let mut stores = Stores::new(&["a", "b", "c"], 2);
+        let (stored, upper) = (
+            vec![stores.key(LOWER), stores.key(UPPER)],
+            stores.key(UPPER),
+        );
+        let away = stores.sessions.remove("c").unwrap();
+        stores.world.expire(&[away]);
+        stores.run(8);
+        stores.steer(ShardOrder::Merge {
+            shard: group(LOWER),
+        });
+        stores.run(40);
+        stores.gives = true;
+        stores.run(1);
+        stores.gives = false;
+        stores.run(8);
+        assert_eq!(stores.world.state.shard(&group(UPPER)), None);
+        if are_others_lost {
+            let others: Vec<_> = std::mem::take(&mut stores.sessions).into_values().collect();
+            stores.world.expire(&others);
+        }
+        stores.join("c", stored);
+        assert_eq!(stores.run(8), 0);
+        stores.world.plans = false;
+        stores.steer(ShardOrder::Rebalance { set: group("s") });
+        let (c, deletion) = (stores.sessions["c"], ReplicaDirective::Delete(upper));
+        let is_ordered = stores.world.events.iter().any(|event| {
+            matches!(event, Event::ReplicaDirective { session, directive, .. } if *session == c && **directive == deletion)
+        });
+        assert_eq!(is_ordered, !are_others_lost);
+    }
+}
+
+#[test]
+fn member_that_restarts_during_its_move_stays_until_its_replacement_has_loaded() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let leader = stores.leader(LOWER);
+    let (&name, &session) = stores
+        .sessions
+        .iter()
+        .find(|(_, it)| **it != leader)
+        .unwrap();
+    stores.join("d", Vec::new());
+    // It loads for longer than this test runs.
+    stores.sessions.remove("d");
+    stores.steer(ShardOrder::Drain { node: node(name) });
+    stores.sessions.remove(name);
+    stores.world.expire(&[session]);
+    stores.run(20);
+    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    assert!(set.member_on(&node(name)).is_some(), "{set:?}");
+}
+
+#[test]
+fn copies_join_together_if_the_leader_needs_them_all() {
+    let mut stores = Stores::new(&["a", "b", "c", "d", "e"], 1);
+    let leader = stores.leader(LOWER);
+    let lost: Vec<_> = stores
+        .sessions
+        .extract_if(.., |_, it| *it != leader)
+        .collect();
+    stores
+        .world
+        .expire(&lost.iter().map(|(_, it)| *it).collect::<Vec<_>>());
+    // Two return with empty disks.
+    lost[..2]
+        .iter()
+        .for_each(|(name, _)| stores.join(name, Vec::new()));
+    stores.run(20);
+    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    let is_live =
+        |it: &&quorate_types::Member| stores.sessions.values().any(|key| key.id.0 == it.data.0);
+    assert_eq!(
+        (set.members.iter().filter(is_live).count(), set.acks),
+        (3, 2)
+    );
+}
