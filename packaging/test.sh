@@ -48,6 +48,11 @@ if runuser -u quorate -- quorate server --config /etc/quorate/server.toml 2>/dev
     fail "the server starts without a configuration"
 fi
 
+[ -e /lib/systemd/system/quorate-agent.service ] || [ -e /usr/lib/systemd/system/quorate-agent.service ] ||
+    fail "the agent has no unit"
+sed -e 's|^# node|node|' -e 's|"systemctl"|"true"|' /etc/quorate/agent.toml >/agent.toml
+quorate agent --check-config --config /agent.toml
+
 echo "== edit one file, and start three servers"
 base=$((12000 + RANDOM % 7000))
 cluster="" endpoints=""

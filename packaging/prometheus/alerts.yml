@@ -99,3 +99,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} shards are stuck in a move: see quorate shards list."
+      - alert: QuorateOperationsPaused
+        expr: max(quorate_operations_paused) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} operations wait for a decision: see quorate op list."
+      - alert: QuorateAgentsMissing
+        expr: max(quorate_agents_missing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} agents are away: see quorate op agents --all."
+      - alert: QuorateNodesUnhealthy
+        expr: max(quorate_nodes_unhealthy) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes are unhealthy: see quorate op agents."

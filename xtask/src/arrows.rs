@@ -66,6 +66,7 @@ const TABLE: &[Row] = &[
         "sim",
         &[
             "types",
+            "text",
             "keys",
             "record",
             "consensus",

@@ -49,6 +49,9 @@ enum Task {
     /// Lets three sessions contend in 200,000 groups on real servers, and ends two of them; takes
     /// minutes.
     ManyGroups,
+    /// Runs 200 operations over six Redis servers while everything is killed and frozen; takes
+    /// about twenty minutes.
+    Operations,
     /// Builds the Debian package in target/debian.
     Package,
 }
@@ -82,7 +85,8 @@ fn run(task: Task) -> anyhow::Result<()> {
         Task::EtcdDiff(trial) => try_servers("etcd-diff", &trial),
         Task::Nettest(trial) => try_servers("nettest", &trial),
         Task::Upgrade(trial) => try_servers("upgrade", &trial),
-        Task::ManyGroups => many_groups(),
+        Task::ManyGroups => long_test("200_000_groups"),
+        Task::Operations => long_test("200_operations"),
         Task::Package => package::run(),
     }
 }
@@ -150,8 +154,8 @@ fn check() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs the one test that `cargo test` ignores, because it takes minutes.
-fn many_groups() -> anyhow::Result<()> {
+/// Runs a test that `cargo test` ignores, because it takes minutes.
+fn long_test(name: &str) -> anyhow::Result<()> {
     cargo(&[
         "test",
         "--release",
@@ -162,7 +166,7 @@ fn many_groups() -> anyhow::Result<()> {
         "--",
         "--ignored",
         "--nocapture",
-        "200_000_groups",
+        name,
     ])
 }
 

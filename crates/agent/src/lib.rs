@@ -6,16 +6,23 @@
 //! | Arguments | To |
 //! |---|---|
 //! | `--die-with PID`, before anything else | [`process::die_with`] |
-//! | `__exec -- COMMAND` | [`process::become_command`] |
+//! | `__exec [--detach] -- COMMAND` | [`process::become_command`] |
 //! | `__guard --term-at NS --kill-at NS -- COMMAND` | [`guard::run`] |
+//! | `__guard --inner`, and the same | [`guard::run_inner`] |
+//! | `__step JOB` | [`supervisor::run`] |
 //!
 //! Deliberately absent: flags, hints, and exit codes for errors. They are in `cli`.
 
 mod config;
 pub mod guard;
+mod health;
+mod journal;
+mod lease;
+mod output;
 pub mod process;
 mod session;
 mod step;
+pub mod supervisor;
 
 pub use config::{Config, ConfigError, DurationError, parse_duration};
-pub use session::serve;
+pub use session::{AgentError, serve};

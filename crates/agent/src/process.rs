@@ -84,7 +84,11 @@ pub fn die_with(parent: u32) -> Result<(), ProcessError> {
 }
 
 /// Replaces this process with `command`. The process id stays, and with it the death signal.
-pub fn become_command(command: &[String]) -> ProcessError {
+/// With `detaches`, it first begins a session of its own.
+pub fn become_command(command: &[String], detaches: bool) -> ProcessError {
+    if detaches && let Err(error) = rustix::process::setsid().context("begin a session") {
+        return error;
+    }
     let [program, arguments @ ..] = command else {
         return ProcessError::NoCommand;
     };
@@ -110,8 +114,9 @@ pub(crate) fn shell_code(status: ExitStatus) -> u8 {
     u8::try_from(code & 0xff).expect("masked to eight bits")
 }
 
-fn children() -> Vec<Pid> {
-    let own = std::process::id();
+/// The processes whose fields in `/proc/PID/stat` pass a test. They begin with the state, the
+/// parent, the group and the session.
+fn processes(is_wanted: impl Fn(&[&str]) -> bool) -> Vec<Pid> {
     let mut found = Vec::new();
     let Ok(entries) = fs::read_dir("/proc") else {
         return found;
@@ -132,16 +137,40 @@ fn children() -> Vec<Pid> {
         let Some((_, rest)) = stat.rsplit_once(')') else {
             continue;
         };
-        if rest
-            .split_whitespace()
-            .nth(1)
-            .and_then(|ppid| ppid.parse().ok())
-            == Some(own)
-        {
+        let fields: Vec<_> = rest.split_whitespace().take(4).collect();
+        if fields.len() == 4 && is_wanted(&fields) {
             found.push(pid(id));
         }
     }
     found
+}
+
+fn children() -> Vec<Pid> {
+    let own = std::process::id().to_string();
+    processes(|fields| fields[1] == own)
+}
+
+/// The live processes of the session that `leader` began. Unlike a process group, it includes what
+/// `timeout` or a shell with job control starts. A daemon leaves it by `setsid`.
+pub(crate) fn session_members(leader: u32) -> Vec<Pid> {
+    let leader = leader.to_string();
+    processes(|fields| fields[0] != "Z" && fields[3] == leader)
+}
+
+pub(crate) fn has_variable(process: Pid, variable: &str) -> bool {
+    let all = fs::read(format!("/proc/{}/environ", process.as_raw_nonzero()));
+    all.is_ok_and(|all| {
+        all.split(|byte| *byte == 0)
+            .any(|it| it == variable.as_bytes())
+    })
+}
+
+/// Signals processes, and says whether any was reached.
+pub(crate) fn signal_all(processes: &[Pid], signal: Signal) -> bool {
+    let reached = processes
+        .iter()
+        .filter(|it| rustix::process::kill_process(**it, signal).is_ok());
+    reached.count() > 0
 }
 
 /// Kills and reaps all descendants. This process must be their sub-reaper: it then inherits

@@ -1,61 +1,303 @@
-//! The agent's session: offers its commands to the servers, and takes their orders.
+//! The agent's session: offers its commands and its node's health, and takes the servers' orders.
 
-use std::convert::Infallible;
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorate_client::api::{AgentView, ApiErrorKind};
-use quorate_client::{Client, Error, NodeName, SessionOptions};
-use tokio::time::sleep;
+use quorate_client::{
+    Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, Session, SessionOptions,
+    StepOutcome, Time,
+};
+use tokio::sync::{Mutex, watch};
+use tokio::time::{sleep, timeout};
 
-use crate::config::Config;
+use crate::config::{Config, HealthCommand};
+use crate::health::probe;
+use crate::journal::Journal;
 use crate::step::run_step;
 
-/// Pause before the agent opens another session.
+/// Pause before the agent tries again to open a session, or to make its offer.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Without a health command: how often to look whether the offer has to be made again.
+const OFFER_INTERVAL: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Runs the steps that the servers order for `node`, and logs them to standard error. A lost
-/// session is replaced.
+/// Why an agent cannot go on.
+#[derive(Debug, thiserror::Error)]
+pub enum AgentError {
+    /// The servers refuse it for good.
+    #[error(transparent)]
+    Refused(Error),
+    /// It has no place for its journal.
+    #[error("keep the journal in `{}` (`state_dir` sets another place)", .0.display())]
+    Journal(PathBuf, #[source] io::Error),
+}
+
+/// Writes a line to standard error. A reader that is gone must not end the agent.
+pub(crate) fn log(line: &str) {
+    let _ = writeln!(io::stderr(), "{line}");
+}
+
+/// An agent, for the time of one session.
+pub(crate) struct Agent {
+    pub(crate) node: NodeName,
+    pub(crate) journal: Journal,
+    pub(crate) is_exiting: AtomicBool,
+    session: Session,
+    config: watch::Receiver<Arc<Config>>,
+    /// What the servers surely know. The lock keeps an older result from overtaking a newer one.
+    offered: Mutex<Option<(AgentView, NodeHealth)>>,
+}
+
+impl Agent {
+    pub(crate) fn ttl(&self) -> Duration {
+        self.session.ttl()
+    }
+
+    /// When a command has to be asked to stop, and killed, unless the session is confirmed again.
+    pub(crate) fn deadlines(&self) -> Option<(Time, Time)> {
+        let until = self.session.valid_until()?;
+        Some((until - self.ttl() / 5, until - self.ttl() / 20))
+    }
+
+    /// Runs the health command, and tells the servers what has changed. Returns the lowest token of
+    /// later orders, if it made an offer.
+    async fn refresh(&self) -> Result<Option<FencingToken>, Error> {
+        let mut offered = self.offered.lock().await;
+        let config = Arc::clone(&self.config.borrow());
+        let health = match &config.health {
+            Some(command) => probe(command, &self.node).await,
+            None => NodeHealth::Unchecked,
+        };
+        let view = AgentView {
+            node: self.node.clone(),
+            labels: config.labels.clone(),
+            commands: config.commands.keys().cloned().collect(),
+        };
+        let fails = |health: &NodeHealth| matches!(health, NodeHealth::Failing(_));
+        // A message that differs each time must not become an entry in the log each time.
+        let is_same = |old: &NodeHealth| *old == health || fails(old) && fails(&health);
+        if offered
+            .as_ref()
+            .is_some_and(|(old, was)| *old == view && is_same(was))
+        {
+            return Ok(None);
+        }
+        match (offered.take(), &health) {
+            (Some((_, was)), NodeHealth::Failing(why)) if !fails(&was) => {
+                log(&format!("the health command fails: {why:?}"));
+            }
+            (Some((_, was)), NodeHealth::Passing) if fails(&was) => {
+                log("the health command passes");
+            }
+            _ => {}
+        }
+        let answer = self.session.offer_agent(&view, &health).await?;
+        *offered =
+            (answer.is_health_known || health == NodeHealth::Unchecked).then_some((view, health));
+        Ok(Some(FencingToken(answer.revision.0)))
+    }
+
+    async fn make_offer(&self) -> Result<FencingToken, Error> {
+        let mut has_told = false;
+        loop {
+            match self.refresh().await {
+                // Its own last session, if it was killed.
+                Err(error) if error.api_kind() == Some(ApiErrorKind::NodeLive) => {
+                    if !std::mem::replace(&mut has_told, true) {
+                        log(&format!(
+                            "note: another agent works on node {}; waiting",
+                            self.node
+                        ));
+                    }
+                }
+                offered => return offered.map(|token| token.expect("nothing was offered before")),
+            }
+            sleep((self.ttl() / 10).min(RETRY_INTERVAL)).await;
+        }
+    }
+
+    async fn keep_offer_fresh(&self) -> Result<(), Error> {
+        let mut config = self.config.clone();
+        loop {
+            let health = config.borrow().health.clone();
+            let interval = health
+                .as_ref()
+                .map_or(OFFER_INTERVAL, HealthCommand::interval);
+            tokio::select! {
+                () = sleep(interval) => {}
+                Ok(()) = config.changed() => {}
+            }
+            self.refresh().await?;
+        }
+    }
+
+    /// Works until the session is over, or a call is refused.
+    async fn work(self: &Arc<Self>) -> Result<(), Error> {
+        let since = self.make_offer().await?;
+        if let Err(error) = self.journal.begin_at(since) {
+            log(&format!("note: write the journal: {error}"));
+        }
+        log(&format!("working on node {}", self.node));
+        let orders = self.session.serve_orders(|order, progress| {
+            let agent = Arc::clone(self);
+            async move {
+                let config = Arc::clone(&agent.config.borrow());
+                let Some(recipe) = config.commands.get(&order.order.run) else {
+                    let why = format!("the agent knows no {:?}", order.order.run);
+                    return StepOutcome::NeedsOperator(why).into();
+                };
+                let report = run_step(&agent, recipe, &order, progress).await;
+                // The servers must not judge the node by its health before the step.
+                while agent.refresh().await.is_err() {
+                    sleep(RETRY_INTERVAL).await;
+                }
+                report
+            }
+        });
+        tokio::select! {
+            ended = orders => ended,
+            ended = self.keep_offer_fresh() => ended,
+        }
+    }
+
+    /// Ends the session, unless a command runs: its step must not be ordered again before it ends.
+    /// Then the caller has to exit without dropping the session, which would close it.
+    async fn leave(self: Arc<Self>) {
+        if let Ok(Some(_lock)) = self.journal.try_lock() {
+            drop(timeout(CLOSE_TIMEOUT, self.session.clone().close()).await);
+        } else {
+            log("note: the running command goes on until the session ends");
+            std::mem::forget(self);
+        }
+    }
+}
+
+/// Where journals may be kept: in the file's directory, or else in systemd's or the user's.
+fn state_directories(config: &Config) -> Vec<PathBuf> {
+    if let Some(directory) = &config.state_dir {
+        return vec![directory.clone()];
+    }
+    let variable = |name| {
+        std::env::var_os(name)
+            .filter(|it| !it.is_empty())
+            .map(PathBuf::from)
+    };
+    let user = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
+    let own = variable("STATE_DIRECTORY")
+        .into_iter()
+        .chain(user.map(|it| it.join("quorate-agent")));
+    own.collect()
+}
+
+fn open_journal(config: &Config, session: &Session) -> Result<Journal, AgentError> {
+    // Names may contain slashes and dots, and be longer than a file's.
+    let plain = config
+        .node
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+    let hash = quorate_client::slot_of(config.node.as_bytes());
+    let name = format!("{}/{plain:.100}-{hash:04x}", session.cluster());
+    let mut failure =
+        AgentError::Journal("~/.local/state".into(), io::Error::other("HOME is not set"));
+    for directory in state_directories(config) {
+        match Journal::open(directory.join(&name)) {
+            Ok(journal) => return Ok(journal),
+            Err(error) => failure = AgentError::Journal(directory, error),
+        }
+    }
+    if config.state_dir.is_none() {
+        // Agents of 0.2.0 needed no directory, and their files keep working.
+        let temporary = tempfile::Builder::new().prefix("quorate-agent-").tempdir();
+        if let Ok(journal) = temporary.and_then(|it| Journal::open(it.keep())) {
+            log(&format!(
+                "warning: cannot {failure}; every interrupted step will need an operator"
+            ));
+            return Ok(journal);
+        }
+    }
+    Err(failure)
+}
+
+/// Whether trying again may help: the servers are away, or have only just started.
+fn is_transient(error: &Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::Retry | ErrorKind::Unknown | ErrorKind::SessionLost
+    ) || error.api_kind() == Some(ApiErrorKind::NewerContract)
+}
+
+/// Runs the steps that the servers order, and logs them to standard error, until `stop` is ready.
+/// It waits for servers that are away, and replaces a lost session. `config` may change meanwhile.
+/// The process has to exit when this returns.
 ///
 /// # Errors
-/// No session can be opened, or a call fails while the session lives.
+/// The servers refuse the agent, or it has no place for its journal.
 pub async fn serve(
     client: &Client,
-    node: NodeName,
-    config: Config,
+    config: watch::Receiver<Arc<Config>>,
     ttl: Duration,
-) -> Result<Infallible, Error> {
-    let agent = AgentView {
-        node,
-        labels: config.labels,
-        commands: config.commands.keys().cloned().collect(),
-    };
-    let recipes = Arc::new(config.commands);
+    stop: impl Future<Output = ()>,
+) -> Result<(), AgentError> {
+    let first = Arc::clone(&config.borrow());
+    let node = NodeName::new(&first.node).expect("`Config::parse` has checked it");
+    let mut stop = pin!(stop);
     loop {
         let options = SessionOptions {
             ttl,
             ..SessionOptions::default()
         };
-        let (session, mut events) = client.open_session(options).await?;
-        eprintln!("working on node {}", agent.node);
-        let (recipes, node) = (Arc::clone(&recipes), agent.node.clone());
-        let serving = session.serve_steps(agent.clone(), move |order, progress| {
-            let recipe = recipes.get(&order.run).cloned();
-            run_step(recipe, node.clone(), order, progress)
-        });
-        let ended = tokio::select! {
-            ended = serving => ended,
-            // The events end with the session.
-            () = async { while events.next().await.is_some() {} } => Ok(()),
+        let opened = tokio::select! {
+            opened = client.open_session(options) => opened,
+            () = &mut stop => return Ok(()),
+        };
+        let ended = match opened {
+            Err(error) => Err(error),
+            Ok((session, mut events)) => {
+                let agent = Arc::new(Agent {
+                    node: node.clone(),
+                    journal: open_journal(&first, &session)?,
+                    is_exiting: AtomicBool::new(false),
+                    session,
+                    config: config.clone(),
+                    offered: Mutex::default(),
+                });
+                let exit = async {
+                    (&mut stop).await;
+                    agent.is_exiting.store(true, Ordering::SeqCst);
+                };
+                let ended = tokio::select! {
+                    ended = agent.work() => ended,
+                    // The events end with the session.
+                    () = async { while events.next().await.is_some() {} } => Ok(()),
+                    () = exit => Ok(()),
+                };
+                match ended {
+                    _ if agent.is_exiting.load(Ordering::SeqCst) => {
+                        agent.leave().await;
+                        return Ok(());
+                    }
+                    Err(error) if !agent.session.is_over() && !is_transient(&error) => {
+                        agent.leave().await;
+                        Err(error)
+                    }
+                    _ => Ok(()),
+                }
+            }
         };
         match ended {
-            // Its own last session, if it was killed.
-            Err(error) if error.api_kind() == Some(ApiErrorKind::NodeLive) => {
-                eprintln!("note: another agent works on node {}; waiting", agent.node);
+            Ok(()) => log("note: the session was lost; opening another one"),
+            Err(error) if is_transient(&error) => {
+                log(&format!("note: waiting for the servers: {error}"));
             }
-            Err(error) if !session.is_over() => return Err(error),
-            _ => eprintln!("note: the session was lost; opening another one"),
+            Err(error) => return Err(AgentError::Refused(error)),
         }
-        sleep(RETRY_INTERVAL).await;
+        tokio::select! {
+            () = sleep(RETRY_INTERVAL) => {}
+            () = &mut stop => return Ok(()),
+        }
     }
 }

@@ -1,116 +1,340 @@
-//! Runs one step of an operation: its command and then its check, or its undo command.
+//! Carries out one order: decides from the journal whether its command has to run, runs it, and
+//! waits for its check.
 
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::Stdio;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use quorate_client::{NodeName, StepOrder, StepProgress};
-use rustix::process::{Signal, kill_process_group};
-use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
-use tokio::time::{Instant, sleep, timeout_at};
+use quorate_client::api::AgentOrder;
+use quorate_client::{FencingToken, StepOutcome, StepProgress, StepReport, Time, boot_time};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::time::{interval, sleep, timeout};
 
 use crate::config::Recipe;
+use crate::journal::Fate;
+use crate::lease::Line;
+use crate::output::{Log, last_line, last_line_of};
 use crate::process;
+use crate::session::{Agent, log};
+use crate::supervisor::{Cause, Ended, Job};
 
 /// Pause between two checks after a command.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often a supervisor gets the session's deadlines, unless the TTL is short.
+const LEASE_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs a step. The error is the text that the servers show to operators.
-pub(crate) async fn run_step(
-    recipe: Option<Recipe>,
-    node: NodeName,
-    order: StepOrder,
-    progress: StepProgress,
-) -> Result<(), String> {
-    let recipe = recipe.ok_or_else(|| format!("the agent knows no {:?}", order.run))?;
-    let until = Instant::now() + recipe.timeout().map_err(|error| error.to_string())?;
-    let run =
-        |words: &[String]| run_command(words.to_vec(), &node, &order, until, progress.clone());
-    let what = format!("step {} of operation {}", order.step, order.operation);
-    if order.undoes {
-        eprintln!("{what}: undo {}", order.run);
-        return match recipe.undo.is_empty() {
-            true => Ok(()),
-            false => run(&recipe.undo).await,
-        };
-    }
-    if order.is_repeated && !recipe.check.is_empty() && run(&recipe.check).await.is_ok() {
-        eprintln!("{what}: {} was done before", order.run);
-        return Ok(());
-    }
-    eprintln!("{what}: {} {}", order.run, order.arguments.join(" "));
-    run(&recipe.run).await?;
-    while !recipe.check.is_empty() {
-        match run(&recipe.check).await {
-            Ok(()) => break,
-            Err(why) if Instant::now() + CHECK_INTERVAL >= until => {
-                return Err(format!("it is done, but the check fails: {why}"));
-            }
-            Err(why) => progress.say(format!("checking: {why}")),
-        }
-        sleep(CHECK_INTERVAL).await;
-    }
-    Ok(())
+/// Stops a command when its order is taken away, but not when the agent exits.
+struct Supervised<'a> {
+    line: Line,
+    agent: &'a Agent,
 }
 
-/// Kills a command with all that it started when the step is taken away.
-struct ProcessGroup(u32);
-
-impl Drop for ProcessGroup {
+impl Drop for Supervised<'_> {
     fn drop(&mut self) {
-        // Fails if all of it has ended.
-        let _ = kill_process_group(process::pid(self.0), Signal::KILL);
+        if !self.agent.is_exiting.load(Ordering::SeqCst) {
+            self.line.stop();
+        }
     }
 }
 
-/// Runs a command, never through a shell, and reports its output as progress.
-async fn run_command(
-    words: Vec<String>,
-    node: &NodeName,
-    order: &StepOrder,
-    until: Instant,
+struct Step<'a> {
+    agent: &'a Agent,
+    recipe: &'a Recipe,
+    order: &'a AgentOrder,
     progress: StepProgress,
-) -> Result<(), String> {
-    let mut command = tokio::process::Command::from(process::dying_with_us());
-    command
-        .args(["__exec", "--"])
-        .args(&words)
-        .args(&order.arguments)
-        .env("QUORATE_NODE", node.as_str())
-        .env("QUORATE_OPERATION", order.operation.to_string())
-        .env("QUORATE_STEP", order.step.to_string())
-        .env("QUORATE_TOKEN", order.token.to_string())
-        .process_group(0)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let program = words.join(" ");
-    let mut child = command
-        .spawn()
-        .map_err(|error| format!("run `{program}`: {error}"))?;
-    let _group = ProcessGroup(child.id().expect("it was not awaited yet"));
-    let (out, err) = (child.stdout.take(), child.stderr.take());
-    let ended = async {
-        let (_, last, status) = tokio::join!(
-            last_line(out.expect("piped"), &progress),
-            last_line(err.expect("piped"), &progress),
-            child.wait()
-        );
-        (last, status)
+    timeout_at: Time,
+    /// The end of both streams of the command that explains the outcome best.
+    output: (String, String),
+}
+
+pub(crate) async fn run_step(
+    agent: &Agent,
+    recipe: &Recipe,
+    order: &AgentOrder,
+    progress: StepProgress,
+) -> StepReport {
+    let mut step = Step {
+        agent,
+        recipe,
+        order,
+        progress,
+        timeout_at: boot_time() + recipe.timeout(),
+        output: Default::default(),
     };
-    match timeout_at(until, ended).await {
-        Ok((_, Ok(status))) if status.success() => Ok(()),
-        Ok((last, Ok(status))) => Err(format!("`{program}` ended with {status}: {last}")),
-        Ok((_, Err(error))) => Err(format!("wait for `{program}`: {error}")),
-        Err(_) => Err(format!("`{program}` took too long")),
+    let mut report = StepReport::from(step.carry_out().await.err().unwrap_or(StepOutcome::Done));
+    match &report.outcome {
+        StepOutcome::Done => step.log("done"),
+        StepOutcome::Failed(why) | StepOutcome::NeedsOperator(why) => {
+            step.log(&format!("failed: {why:?}"));
+        }
+    }
+    (report.stdout, report.stderr) = step.output;
+    if let Err(error) = agent.journal.prune() {
+        log(&format!("note: old logs of steps stay: {error}"));
+    }
+    report
+}
+
+impl Step<'_> {
+    fn log(&self, what: &str) {
+        let order = &self.order.order;
+        log(&format!(
+            "step {} of operation {}: {what}",
+            order.step, order.operation
+        ));
+    }
+
+    async fn carry_out(&mut self) -> Result<(), StepOutcome> {
+        let (order, recipe) = (&self.order.order, self.recipe);
+        let words = if order.undoes {
+            &recipe.undo
+        } else {
+            &recipe.run
+        };
+        // An earlier command may still be stopping, and has yet to write the journal.
+        drop(self.lock().await?);
+        if words.is_empty() {
+            return Ok(());
+        }
+        if self.has_taken_effect().await? {
+            self.log(&format!("{} was done before", order.run));
+        } else {
+            let verb = if order.undoes { "undo " } else { "" };
+            let output = self.agent.journal.path_of(order).with_extension("log");
+            let command = [&order.run].into_iter().chain(&order.arguments);
+            let command: Vec<_> = command.map(|it| it.escape_debug().to_string()).collect();
+            self.log(&format!(
+                "{verb}{}; output in {}",
+                command.join(" "),
+                output.display()
+            ));
+            let ended = self.run(words, true).await?;
+            let why = describe(words, &ended);
+            self.output = (ended.stdout, ended.stderr);
+            match ended.cause {
+                Cause::Exit(0) => {}
+                Cause::Stopped => return Err(self.interrupted()),
+                _ => return Err(StepOutcome::Failed(why)),
+            }
+        }
+        self.await_check().await
+    }
+
+    /// Whether an earlier order did the work. `check` cannot tell: a node is healthy before an
+    /// upgrade, too.
+    async fn has_taken_effect(&mut self) -> Result<bool, StepOutcome> {
+        let (order, recipe) = (&self.order.order, self.recipe);
+        let fate = self.agent.journal.fate_of(order, self.order.first_token);
+        // Below feature level 3, the servers do not tell an interruption from an operator's retry.
+        let is_interrupted =
+            self.order.is_interrupted || self.order.first_token == FencingToken::ZERO;
+        match fate {
+            Some(Fate::Succeeded) if is_interrupted || recipe.check.is_empty() => Ok(true),
+            // Its check failed, and an operator has it tried again.
+            Some(Fate::Succeeded) => {
+                Ok(self.run(&recipe.check, false).await?.cause == Cause::Exit(0))
+            }
+            Some(Fate::Failed) => Ok(false),
+            Some(Fate::Unknown) if is_interrupted && recipe.done.is_empty() => {
+                Err(self.interrupted())
+            }
+            // `done` cannot tell a finished undo from half a step.
+            _ if !order.is_repeated || order.undoes || recipe.done.is_empty() => Ok(false),
+            _ => {
+                let ended = self.run(&recipe.done, false).await?;
+                match ended.cause {
+                    Cause::Exit(code @ (0 | 1)) => Ok(code == 0),
+                    _ => {
+                        let why = describe(&recipe.done, &ended);
+                        Err(StepOutcome::NeedsOperator(format!(
+                            "its effect is unknown: {why}"
+                        )))
+                    }
+                }
+            }
+        }
+    }
+
+    /// The outcome of a command whose effect is unknown. With `done`, the next try can find out.
+    fn interrupted(&self) -> StepOutcome {
+        let why = "it was interrupted, and may or may not have taken effect";
+        if !self.recipe.done.is_empty() {
+            return StepOutcome::Failed(why.into());
+        }
+        StepOutcome::NeedsOperator(if self.order.first_token == FencingToken::ZERO {
+            let entry = self.agent.journal.path_of(&self.order.order);
+            format!("{why}; skip it, or delete {} and retry", entry.display())
+        } else {
+            format!("{why}; look at the node, then retry or skip")
+        })
+    }
+
+    async fn await_check(&mut self) -> Result<(), StepOutcome> {
+        let check = &self.recipe.check;
+        if check.is_empty() {
+            return Ok(());
+        }
+        let mut last_answer = None;
+        loop {
+            let ended = self.run(check, false).await?;
+            if ended.cause == Cause::Exit(0) {
+                return Ok(());
+            }
+            // A check that the timeout cut short says less than the one before it.
+            let ended = last_answer
+                .take()
+                .filter(|_| ended.cause == Cause::Timeout)
+                .unwrap_or(ended);
+            let why = describe(check, &ended);
+            if boot_time() + CHECK_INTERVAL >= self.timeout_at {
+                self.output = (ended.stdout, ended.stderr);
+                return Err(StepOutcome::NeedsOperator(format!(
+                    "it ran, but the check fails: {why}"
+                )));
+            }
+            self.progress.say(format!("checking: {why}"));
+            last_answer = Some(ended);
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    async fn lock(&self) -> Result<File, StepOutcome> {
+        let locked = timeout(
+            self.timeout_at.since(boot_time()),
+            self.agent.journal.lock(),
+        )
+        .await;
+        // Not `Failed`: the next try would not know of an interruption before this one.
+        match locked {
+            Ok(Ok(lock)) => Ok(lock),
+            Ok(Err(error)) => Err(StepOutcome::NeedsOperator(format!(
+                "lock the journal: {error}"
+            ))),
+            Err(_) => Err(StepOutcome::NeedsOperator(
+                "an earlier command on this node does not end".into(),
+            )),
+        }
+    }
+
+    /// Runs a command under a supervisor, never through a shell.
+    async fn run(&self, words: &[String], is_journaled: bool) -> Result<Ended, StepOutcome> {
+        let order = &self.order.order;
+        let lock = self.lock().await?;
+        let (term_at, kill_at) = self.await_lease().await;
+        let entry = self.agent.journal.path_of(order);
+        let job = Job {
+            words: words.iter().chain(&order.arguments).cloned().collect(),
+            token: order.token,
+            log: entry.with_extension("log"),
+            entry: is_journaled.then_some(entry),
+            timeout_at: self.timeout_at.0,
+            term_at: term_at.0,
+            kill_at: kill_at.0,
+        };
+        let heading = format!("\n--- attempt {}: {:?}\n", order.attempt, job.words);
+        Log::open(&job.log).write(heading.as_bytes());
+        let cause = match self.supervise(&job, lock).await {
+            Ok(Some(ended)) => return Ok(ended),
+            Ok(None) => {
+                // The supervisor was killed. Taking the lock ends what it left.
+                drop(self.lock().await?);
+                Cause::Stopped
+            }
+            Err(error) => Cause::NotStarted(error.to_string()),
+        };
+        let (stdout, stderr) = Default::default();
+        Ok(Ended {
+            cause,
+            stdout,
+            stderr,
+        })
+    }
+
+    fn lease_interval(&self) -> Duration {
+        LEASE_INTERVAL.min(self.agent.ttl() / 20)
+    }
+
+    /// Waits until the session is confirmed. If it ends instead, this future is dropped.
+    async fn await_lease(&self) -> (Time, Time) {
+        loop {
+            match self.agent.deadlines() {
+                Some(deadlines) if deadlines.0 > boot_time() + self.agent.ttl() / 5 => {
+                    return deadlines;
+                }
+                _ => sleep(self.lease_interval()).await,
+            }
+        }
+    }
+
+    /// An error means that nothing was started; `None`, that the supervisor did not answer.
+    async fn supervise(&self, job: &Job, lock: File) -> io::Result<Option<Ended>> {
+        let order = &self.order.order;
+        let logged_bytes = fs::metadata(&job.log).map_or(0, |it| it.len());
+        let (line, input) = UnixStream::pair()?;
+        line.set_nonblocking(true)?;
+        let mut answers =
+            BufReader::new(tokio::net::UnixStream::from_std(line.try_clone()?)?).lines();
+        // Dropped at once, with its copies of the socket and the lock. The runtime reaps the child.
+        tokio::process::Command::from(process::this_program())
+            .args(["__step", &serde_json::to_string(job)?])
+            .env("QUORATE_NODE", self.agent.node.as_str())
+            .env("QUORATE_OPERATION", order.operation.to_string())
+            .env("QUORATE_STEP", order.step.to_string())
+            .env("QUORATE_TOKEN", order.token.to_string())
+            .env("QUORATE_UNDO", if order.undoes { "1" } else { "0" })
+            .stdin(Stdio::from(OwnedFd::from(input)))
+            .stdout(lock)
+            // It may outlive the agent, whose reader would wait for it.
+            .stderr(Stdio::null())
+            .process_group(0)
+            .spawn()?;
+        let mut supervised = Supervised {
+            line: Line::new(line, Time(job.term_at)),
+            agent: self.agent,
+        };
+        let mut ticks = interval(self.lease_interval());
+        let mut said = None;
+        loop {
+            tokio::select! {
+                answer = answers.next_line() => {
+                    return Ok(answer.ok().flatten().and_then(|it| serde_json::from_str(&it).ok()));
+                }
+                _ = ticks.tick() => {}
+            }
+            if let Some((term_at, kill_at)) = self.agent.deadlines() {
+                supervised.line.extend(term_at, kill_at);
+            }
+            let line = job
+                .entry
+                .as_ref()
+                .and_then(|_| last_line_of(&job.log, logged_bytes));
+            if let Some(line) = line.filter(|it| said.as_ref() != Some(it)) {
+                self.progress.say(said.insert(line).as_str());
+            }
+        }
     }
 }
 
-async fn last_line(from: impl AsyncRead + Unpin, progress: &StepProgress) -> String {
-    let mut lines = BufReader::new(from).lines();
-    let mut last = String::new();
-    while let Ok(Some(line)) = lines.next_line().await {
-        progress.say(line.clone());
-        last = line;
+/// Why a command failed, in one line.
+fn describe(words: &[String], ended: &Ended) -> String {
+    // A whole script would leave no room for its last line.
+    let program = words.join(" ");
+    let cut = program.floor_char_boundary(60);
+    let program = format!(
+        "`{}{}`",
+        &program[..cut],
+        if cut < program.len() { " ..." } else { "" }
+    );
+    let line = last_line(&ended.stderr).or_else(|| last_line(&ended.stdout));
+    let line = line.map_or_else(String::new, |line| format!(": {line}"));
+    match &ended.cause {
+        Cause::Exit(code) => format!("{program} ended with exit status {code}{line}"),
+        Cause::Timeout => format!("{program} took too long{line}"),
+        Cause::Stopped => format!("{program} was stopped{line}"),
+        Cause::NotStarted(why) => format!("{program} did not start: {why}"),
     }
-    last
 }

@@ -195,6 +195,8 @@ pub(crate) enum Command {
     Guard(guard::GuardArgs),
     #[command(name = "__exec", hide = true)]
     Exec(ExecArgs),
+    #[command(name = "__step", hide = true)]
+    Step { job: String },
     #[command(name = "__demo-node", hide = true)]
     DemoNode(crate::demo::node::NodeProcessArgs),
     #[command(name = "__demo-store", hide = true)]
@@ -205,6 +207,8 @@ pub(crate) enum Command {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ExecArgs {
+    #[arg(long)]
+    pub(crate) detach: bool,
     #[arg(last = true, required = true)]
     pub(crate) command: Vec<String>,
 }

@@ -48,11 +48,12 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
     match cli.command {
         Command::Exec(exec) => {
             // 127 is a shell's exit code for a command that cannot be run.
-            let error = anyhow::Error::new(process::become_command(&exec.command));
+            let error = anyhow::Error::new(process::become_command(&exec.command, exec.detach));
             eprintln!("error: {error:#}");
             Ok(127)
         }
         Command::Guard(guard) => guard.run(),
+        Command::Step { job } => Ok(quorate_agent::supervisor::run(&job)?),
         Command::Completion(completion) => completion.run(),
         Command::Man(man) => man.run(),
         Command::Version => commands::version::run(cli.global.output),
@@ -115,6 +116,7 @@ fn start(context: Context, command: Command) -> anyhow::Result<u8> {
             Command::Contend(contend) => contend.run(&context).await,
             Command::Exec(_)
             | Command::Guard(_)
+            | Command::Step { .. }
             | Command::Completion(_)
             | Command::Man(_)
             | Command::Version

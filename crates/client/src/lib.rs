@@ -64,12 +64,13 @@ pub use kv::{KeyRange, Kv, Lock, Read};
 pub use leadership::{Leadership, Reported};
 pub use lease::LostCause;
 pub use quorate_types::{
-    Assignment, DataId, DataPosition, DriftBound, FencingToken, GroupName, HostedShard, Member,
-    NameError, NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPlan,
-    OperationStage, OperationStep, PollAnswer, ReplicaDirective, ReplicaId, ReplicaReport,
-    ReplicaRole, ReplicaSet, ReplicaStatus, Revision, Route, SLOTS, SessionId, SetChange, ShardId,
-    ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots, StepCondition, StepOrder,
-    StepPlace, TenureNumber, Time, slot_of,
+    Assignment, DataId, DataPosition, DriftBound, EPHEMERAL_LABEL, FencingToken, GroupName,
+    HostedShard, MaintenanceWindow, Member, NameError, NodeHealth, NodeName, OperationLimits,
+    OperationNumber, OperationOrder, OperationPacing, OperationPlan, OperationStage, OperationStep,
+    PollAnswer, ReplicaDirective, ReplicaId, ReplicaReport, ReplicaRole, ReplicaSet, ReplicaStatus,
+    Revision, Route, SLOTS, SessionId, SetChange, ShardId, ShardKey, ShardLeader, ShardMove,
+    ShardOrder, ShardSpec, Slots, StepCondition, StepOrder, StepOutcome, StepPlace, StepReport,
+    TenureNumber, Time, slot_of,
 };
 pub use quorate_wire::api;
 pub use quorate_wire::api::{
@@ -84,7 +85,7 @@ pub use session::{Contention, Session, SessionEvent, SessionEvents, SessionOptio
 // For the simulator; not part of the stable API.
 #[doc(hidden)]
 pub use shards::tracker::{ShardEvent, ShardTracker};
-pub use steps::StepProgress;
+pub use steps::{Offered, StepProgress};
 pub use watch::{GroupWatch, WatchEvent};
 
 /// Compiles the samples of the manual.

@@ -1,20 +1,36 @@
 //! Carries out steps of operations on a node, for a session (docs/operations.md).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::time::Duration;
 
-use quorate_types::{OperationNumber, StepOrder, StepResult};
-use quorate_wire::api::{AgentView, ApiErrorKind};
+use quorate_types::{
+    NodeHealth, OperationNumber, Revision, StepOrder, StepOutcome, StepReport, StepResult,
+};
+use quorate_wire::api::{AgentOrder, AgentView, ApiErrorKind, Done};
 use tokio::sync::watch;
-use tokio::task::{AbortHandle, Id, JoinSet};
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{MissedTickBehavior, interval};
 
+use crate::client::operations::may_be_too_new;
 use crate::error::Error;
 use crate::session::Session;
 
 /// How often progress is reported.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The servers keep no more of a text, and refuse a very large report.
+const TEXT_BYTES_MAX: usize = 512;
+
+/// The answer to [`Session::offer_agent`].
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Offered {
+    /// The revision after the offer. Later orders have higher tokens.
+    pub revision: Revision,
+    /// False below feature level 3: offer again later.
+    pub is_health_known: bool,
+}
 
 /// Tells people how far a step is.
 #[derive(Clone, Debug)]
@@ -23,7 +39,9 @@ pub struct StepProgress(watch::Sender<String>);
 impl StepProgress {
     /// Replaces what was said before. Sent at most once a second.
     pub fn say(&self, said: impl Into<String>) {
-        self.0.send_replace(said.into());
+        let mut said = said.into();
+        said.truncate(said.floor_char_boundary(TEXT_BYTES_MAX));
+        self.0.send_replace(said);
     }
 }
 
@@ -37,6 +55,66 @@ fn key_of(order: &StepOrder) -> OrderKey {
 struct Running {
     task: AbortHandle,
     said: watch::Receiver<String>,
+}
+
+/// The orders of one agent.
+#[derive(Default)]
+struct Work {
+    tasks: JoinSet<StepReport>,
+    running: BTreeMap<OrderKey, Running>,
+    /// Orders that have ended. A server that lags still lists them.
+    ended: BTreeSet<OrderKey>,
+}
+
+impl Work {
+    /// Stops the orders that were taken away. No other step may begin before they have stopped.
+    async fn retain(&mut self, orders: &[AgentOrder]) {
+        let is_left = |key: &OrderKey| orders.iter().any(|it| key_of(&it.order) == *key);
+        for (_, gone) in self.running.iter().filter(|(key, _)| !is_left(key)) {
+            gone.task.abort();
+            while !gone.task.is_finished() {
+                tokio::task::yield_now().await;
+            }
+        }
+        self.running.retain(|key, _| is_left(key));
+        self.ended.retain(is_left);
+    }
+
+    /// The next order that ends by itself.
+    async fn next_report(&mut self) -> Option<(OrderKey, StepReport)> {
+        loop {
+            let (id, mut report) = match self.tasks.join_next_with_id().await? {
+                Ok(ended) => ended,
+                Err(error) => (
+                    error.id(),
+                    StepOutcome::Failed("its handler panicked".into()).into(),
+                ),
+            };
+            if let Some((&key, _)) = self.running.iter().find(|(_, it)| it.task.id() == id) {
+                self.running.remove(&key);
+                self.ended.insert(key);
+                if let StepOutcome::Failed(why) | StepOutcome::NeedsOperator(why) =
+                    &mut report.outcome
+                {
+                    why.truncate(why.floor_char_boundary(TEXT_BYTES_MAX));
+                }
+                for output in [&mut report.stdout, &mut report.stderr] {
+                    output.drain(
+                        ..output.ceil_char_boundary(output.len().saturating_sub(TEXT_BYTES_MAX)),
+                    );
+                }
+                return Some((key, report));
+            }
+        }
+    }
+
+    fn news(&mut self) -> Vec<(OrderKey, String)> {
+        let changed =
+            (self.running.iter_mut()).filter(|(_, it)| it.said.has_changed().unwrap_or(false));
+        changed
+            .map(|(key, it)| (*key, it.said.borrow_and_update().clone()))
+            .collect()
+    }
 }
 
 impl Session {
@@ -55,70 +133,86 @@ impl Session {
         F: Fn(StepOrder, StepProgress) -> Fut + Send,
         Fut: Future<Output = Result<(), String>> + Send + 'static,
     {
-        let client = self.client();
-        let session = self.key();
-        let mut known = quorate_types::Revision::ZERO;
-        let mut running: BTreeMap<OrderKey, Running> = BTreeMap::new();
-        let mut tasks = JoinSet::new();
-        let mut keys: BTreeMap<Id, OrderKey> = BTreeMap::new();
-        let mut progress: Interval = interval(PROGRESS_INTERVAL);
+        self.offer_agent(&agent, &NodeHealth::Unchecked).await?;
+        self.serve_orders(move |order, progress| {
+            let handled = handler(order.order, progress);
+            async {
+                handled
+                    .await
+                    .map_or_else(StepOutcome::Failed, |()| StepOutcome::Done)
+                    .into()
+            }
+        })
+        .await
+    }
+
+    /// Offers to carry out steps on a node, for [`serve_orders`](Self::serve_orders). Call it again
+    /// when the commands or the node's health change.
+    ///
+    /// # Errors
+    /// As for [`serve_steps`](Self::serve_steps).
+    pub async fn offer_agent(
+        &self,
+        agent: &AgentView,
+        health: &NodeHealth,
+    ) -> Result<Offered, Error> {
+        let (client, session) = (self.client(), self.key());
+        let offered = self
+            .shared()
+            .until_answered(|| client.offer_agent(session, agent, health));
+        let (done, is_health_known) = match offered.await {
+            Err(error) if may_be_too_new(&error) => {
+                let offered = self
+                    .shared()
+                    .until_answered(|| client.offer_steps(session, agent.clone()));
+                (offered.await?, false)
+            }
+            offered => (offered?, true),
+        };
+        let revision = done.revision;
+        Ok(Offered {
+            revision,
+            is_health_known,
+        })
+    }
+
+    /// Like [`serve_steps`](Self::serve_steps), for an agent that has made its offer, keeps a
+    /// journal of its steps, and reports their output.
+    ///
+    /// # Errors
+    /// As for [`serve_steps`](Self::serve_steps).
+    pub async fn serve_orders<F, Fut>(&self, handler: F) -> Result<(), Error>
+    where
+        F: Fn(AgentOrder, StepProgress) -> Fut + Send,
+        Fut: Future<Output = StepReport> + Send + 'static,
+    {
+        let (client, session) = (self.client(), self.key());
+        let mut known = Revision::ZERO;
+        let mut work = Work::default();
+        let mut progress = interval(PROGRESS_INTERVAL);
         progress.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        self.shared()
-            .until_answered(|| client.offer_steps(session, agent.clone()))
-            .await?;
         loop {
             tokio::select! {
-                taken = self.shared().until_answered(|| client.take_steps(session, known)) => {
+                taken = self.shared().until_answered(|| client.take_orders(session, known)) => {
                     let taken = taken?;
                     known = taken.revision;
-                    let is_left = |key: &OrderKey| taken.orders.iter().any(|it| key_of(it) == *key);
-                    let gone = running.iter().filter(|(key, _)| !is_left(key));
-                    // No other step may begin on this node before they have stopped.
-                    for (_, gone) in gone {
-                        gone.task.abort();
-                        while !gone.task.is_finished() {
-                            tokio::task::yield_now().await;
-                        }
-                    }
-                    running.retain(|key, _| is_left(key));
+                    work.retain(&taken.orders).await;
                     for order in taken.orders {
-                        let key = key_of(&order);
-                        // An earlier order of the step ends first.
-                        let is_same = |found: &OrderKey| (found.0, found.1) == (key.0, key.1);
-                        if keys.values().any(is_same) {
-                            continue;
+                        let key = key_of(&order.order);
+                        if !work.running.contains_key(&key) && !work.ended.contains(&key) {
+                            let (sender, said) = watch::channel(String::new());
+                            let task = work.tasks.spawn(handler(order, StepProgress(sender)));
+                            work.running.insert(key, Running { task, said });
                         }
-                        let (sender, said) = watch::channel(String::new());
-                        let task = tasks.spawn(handler(order, StepProgress(sender)));
-                        keys.insert(task.id(), key);
-                        running.insert(key, Running { task, said });
                     }
                 }
-                Some(ended) = tasks.join_next_with_id() => {
-                    let (id, result) = match ended {
-                        Ok((id, Ok(()))) => (id, Some(StepResult::Done)),
-                        Ok((id, Err(why))) => (id, Some(StepResult::Failed(why))),
-                        Err(error) if error.is_cancelled() => (error.id(), None),
-                        Err(error) => {
-                            (error.id(), Some(StepResult::Failed("its handler panicked".into())))
-                        }
-                    };
-                    let key = keys[&id];
-                    if let Some(result) = result {
-                        self.report(key, result).await?;
-                    }
-                    keys.remove(&id);
-                    running.remove(&key);
+                Some((key, report)) = work.next_report() => {
+                    self.report(|| client.end_step(session, key, &report)).await?;
                 }
-                _ = progress.tick() => {
-                    let mut said = Vec::new();
-                    for (key, running) in &mut running {
-                        if running.said.has_changed().unwrap_or(false) {
-                            said.push((*key, running.said.borrow_and_update().clone()));
-                        }
-                    }
-                    for (key, said) in said {
-                        self.report(key, StepResult::Running(said)).await?;
+                _ = progress.tick(), if !work.running.is_empty() => {
+                    for (key, said) in work.news() {
+                        let said = StepResult::Running(said);
+                        self.report(|| client.report_step(session, key, said.clone())).await?;
                     }
                 }
             }
@@ -126,25 +220,13 @@ impl Session {
     }
 
     /// Reports about an order. It may have been taken away meanwhile.
-    async fn report(
-        &self,
-        (operation, step, attempt): OrderKey,
-        result: StepResult,
-    ) -> Result<(), Error> {
-        let client = self.client();
-        let session = self.key();
-        let reported = self.shared().until_answered(|| {
-            client.report_step(session, (operation, step, attempt), result.clone())
-        });
-        match reported.await {
-            Err(error)
-                if matches!(
-                    error.api_kind(),
-                    Some(ApiErrorKind::StaleStep | ApiErrorKind::UnknownOperation)
-                ) =>
-            {
-                Ok(())
-            }
+    async fn report<Fut>(&self, call: impl Fn() -> Fut) -> Result<(), Error>
+    where
+        Fut: Future<Output = Result<Done, Error>>,
+    {
+        use ApiErrorKind::{StaleStep, UnknownOperation};
+        match self.shared().until_answered(call).await {
+            Err(error) if matches!(error.api_kind(), Some(StaleStep | UnknownOperation)) => Ok(()),
             other => other.map(drop),
         }
     }

@@ -2,9 +2,8 @@
 //! anything.
 
 use quorate_text::Quantity;
-use quorate_types::{Action, LogIndex, Revision, Term};
+use quorate_types::{Action, LogIndex, NodeHealth, OperationPacing, Revision, Term};
 
-use crate::access::owners::Name;
 use crate::command::validate;
 use crate::command::{Command, Envelope, Subcommand};
 use crate::context::Context;
@@ -226,10 +225,10 @@ impl State {
             Command::MemberKeys { keys } => self.record_keys(keys),
             Command::Elected { leader, votes } => self.record_election(term, *leader, votes),
             Command::StartOperation { plan } => {
-                self.start_operation(cx, &envelope.principal, envelope.wall, plan)
+                self.start_operation(cx, envelope, plan, &OperationPacing::default())
             }
             Command::SteerOperation { operation, order } => {
-                self.steer_operation(cx, &envelope.principal, *operation, *order)
+                self.steer_operation(cx, envelope, *operation, *order)
             }
             Command::OfferSteps {
                 session,
@@ -237,11 +236,8 @@ impl State {
                 labels,
                 commands,
             } => {
-                let name = Name::Agent(node.clone());
-                self.check_owner(&name, &envelope.principal)?;
-                let offered = self.offer_steps(cx, *session, node, labels, commands)?;
-                self.claim_name(name, &envelope.principal);
-                Ok(offered)
+                let (by, health) = (&envelope.principal, &NodeHealth::Unchecked);
+                self.offer_steps(cx, by, (*session, node), (labels, commands), health)
             }
             Command::ReportStep {
                 session,
@@ -249,7 +245,13 @@ impl State {
                 step,
                 attempt,
                 result,
-            } => self.report_step(cx, *session, (*operation, *step, *attempt), result),
+            } => self.report_step(
+                cx,
+                envelope,
+                *session,
+                (*operation, *step, *attempt),
+                result,
+            ),
             Command::CreateShards { set, count, spec } => self.create_shards(cx, set, *count, spec),
             Command::SteerShards { order } => self.steer_shards(cx, order),
             Command::HostShards {

@@ -12,7 +12,7 @@ use quorate_record::{Approvals, Change, Frontier, Item, Move, Moved, Moves, Subj
 use quorate_text::{Message, Quantity};
 use quorate_types::{
     Cause, ChangeNumber, ClusterTime, GroupName, LogIndex, NAME_BYTES_MAX, NodeName, Phase,
-    Principal, ShardOrder, StepPlace, Term, TraceId, WallTime,
+    Principal, ShardOrder, Term, TraceId, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,7 @@ use crate::command::{Command, Envelope, RequestKey, Subcommand};
 use crate::context::Context;
 use crate::event::Event;
 use crate::kv::{AuthChange, KvChange};
+use crate::operations::command::subjects_of;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
@@ -412,14 +413,7 @@ impl Command {
             Self::AdmitNode { node, .. } => Some(vec![Subject::Node(node.clone())]),
             Self::Access { change } => Some(change.users()),
             Self::Auth { change, .. } => Some(change.users()),
-            Self::StartOperation { plan } => {
-                let on: BTreeSet<_> = plan.steps().map(|step| &step.on).collect();
-                let on = on.into_iter().map(|place| match place {
-                    StepPlace::Node(node) => Subject::Node(node.clone()),
-                    StepPlace::Leader(name) => group(name),
-                });
-                Some(on.collect())
-            }
+            Self::StartOperation { plan } => Some(subjects_of(plan)),
             Self::CreateShards { set, .. } => Some(vec![group(set)]),
             Self::SteerShards { order } => Some(match order {
                 ShardOrder::Move { shard, from, to } => {

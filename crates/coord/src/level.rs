@@ -120,7 +120,9 @@ impl State {
         text
     }
 
-    pub(crate) fn has_planners(&self) -> bool {
+    /// Whether feature level 3 is in force.
+    #[must_use]
+    pub fn has_planners(&self) -> bool {
         self.feature_level >= FEATURE_LEVEL_OF_PLANNERS
     }
 
@@ -131,7 +133,11 @@ impl State {
     ) -> Outcome {
         validate::at_most(Quantity::FeatureLevel, level.0, FEATURE_LEVEL_MAX.0)?;
         // It never falls: an earlier leader's raise may be applied after a later one's.
+        let had_planners = self.has_planners();
         self.note_feature_level(level);
+        if self.has_planners() && !had_planners {
+            self.adopt_operations(cx);
+        }
         if self.has_planners() {
             self.retire_level2_timers(cx);
             self.claim_live_names();

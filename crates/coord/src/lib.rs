@@ -50,10 +50,12 @@ pub use groups::tally::PollBlock;
 pub use level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_OF_KEYS, format_of};
 pub use members::Election;
 pub use operations::actions::{OperationAction, OperationActionKind};
+pub use operations::agents::{Agent, KnownAgent, Outage};
 pub use operations::command::OperationCommand;
+pub use operations::progress::{OperationProgress, StepRecord};
 pub use operations::steps::Steps;
-pub use operations::{Agent, OPERATIONS_MAX, Operation, STEPS_MAX, Step, StepPhase};
-pub use plan::Plan;
+pub use operations::{OPERATIONS_MAX, Operation, STEPS_MAX, Step, StepPhase};
+pub use plan::{Plan, PlanInput};
 pub use reply::{Outcome, Rejection, Reply};
 pub use sessions::dedup::{DEDUP_ENTRIES_MAX, DEDUP_KEPT_MS_MIN, DEDUP_WINDOW_MS};
 pub use sessions::spec::{

@@ -2,12 +2,18 @@
 //! (docs/operations.md).
 //!
 //! The `scheduler` proposes `actions` outside apply, which accepts them within the `budget`.
+//! Operators give `orders`; `agents` send `reports`.
 
 pub(crate) mod actions;
+pub(crate) mod agents;
 mod budget;
 pub(crate) mod command;
+mod explain;
+mod handover;
 mod level2;
 mod orders;
+pub(crate) mod progress;
+mod reports;
 mod scheduler;
 pub(crate) mod steps;
 
@@ -15,18 +21,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use imbl::OrdMap;
 use quorate_record::Change;
-use quorate_text::{Message, Quantity, StepEnd, Text};
+use quorate_text::{Message, Text};
 use quorate_types::{
-    FencingToken, NodeAdmission, NodeName, OperationNumber, OperationPlan, OperationStep,
-    Principal, Revision, SessionId, SessionKey, StepOrder, StepPlace, StepResult, WallTime,
+    ClusterTime, FencingToken, GroupName, NodeName, OperationNumber, OperationPlan, OperationStep,
+    Principal, Revision, SessionId, StepCondition, StepPlace, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::command::validate;
 use crate::context::Context;
+use crate::operations::agents::{Agent, KnownAgent};
+use crate::operations::progress::{OperationProgress, StepRecord};
 use crate::operations::steps::{StepMut, Steps};
-use crate::reply::{Outcome, Rejection};
+use crate::reply::Rejection;
 use crate::state::State;
 
 /// Most steps of an operation.
@@ -37,19 +45,6 @@ pub const OPERATIONS_MAX: usize = 100;
 const OVER_MAX: usize = 100;
 /// Most commands that an agent offers, and most further words of a step.
 const WORDS_MAX: usize = 100;
-/// Most bytes of what an agent says.
-const SAID_BYTES_MAX: usize = 512;
-
-/// A process that carries out steps on a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Agent {
-    /// Its session.
-    pub session: SessionId,
-    /// Labels of the node, by which steps are spread.
-    pub labels: BTreeMap<String, String>,
-    /// The names of the commands that it knows.
-    pub commands: BTreeSet<String>,
-}
 
 /// Where a step stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,6 +93,9 @@ pub struct Step {
     returns: bool,
     /// Its node's value of the label by which the operation is limited, also while its agent is away.
     label: Option<String>,
+    /// What feature level 3 adds. It is stored apart.
+    #[serde(skip)]
+    pub record: StepRecord,
 }
 
 impl Step {
@@ -111,6 +109,7 @@ impl Step {
             drained: false,
             returns: false,
             label: None,
+            record: StepRecord::default(),
         }
     }
 
@@ -155,20 +154,39 @@ pub struct Operation {
     pub undoes: bool,
     /// Whether nothing is left to do.
     pub is_over: bool,
+    /// What feature level 3 adds. It is stored apart.
+    #[serde(skip)]
+    pub progress: OperationProgress,
+    /// The groups whose leaders or followers its steps are for. Derived from the plan.
+    #[serde(skip)]
+    groups: Arc<BTreeSet<GroupName>>,
     /// The positions of the steps on each node that the plan names. Derived from the plan.
     #[serde(skip)]
     by_node: Arc<BTreeMap<NodeName, Vec<usize>>>,
 }
 
 impl Operation {
-    fn index_nodes(&mut self) {
+    fn index_places(&mut self) {
         let mut by_node: BTreeMap<NodeName, Vec<usize>> = BTreeMap::new();
+        let mut groups = BTreeSet::new();
         for (at, step) in self.plan.steps().enumerate() {
-            if let StepPlace::Node(node) = &step.on {
-                by_node.entry(node.clone()).or_default().push(at);
+            match &step.on {
+                StepPlace::Node(node) => by_node.entry(node.clone()).or_default().push(at),
+                StepPlace::Leader(group) => drop(groups.insert(group.clone())),
+            }
+            if let StepCondition::Follows(group) = &step.after {
+                groups.insert(group.clone());
             }
         }
-        self.by_node = Arc::new(by_node);
+        (self.by_node, self.groups) = (Arc::new(by_node), Arc::new(groups));
+    }
+
+    /// How many steps were left out. While undoing, only those that had run.
+    #[must_use]
+    pub fn steps_skipped(&self) -> usize {
+        let counts =
+            |it: &&Step| it.phase == StepPhase::Skipped && (!self.undoes || it.attempt > 0);
+        self.steps.iter().filter(counts).count()
     }
 
     /// The stage of a step: the positions of its steps, and those steps in the plan.
@@ -214,12 +232,21 @@ pub(crate) struct OperationStore {
     agents: Arc<BTreeMap<NodeName, Agent>>,
     /// The revision of the last change of an order.
     ordered_at: Revision,
+    /// From level 3 on: the agents, also those that are away.
+    #[serde(skip)]
+    known_agents: OrdMap<NodeName, KnownAgent>,
+    /// From level 3 on: cluster time and wall time of the last order or report.
+    #[serde(skip)]
+    clocks: (ClusterTime, WallTime),
+    /// From level 3 on: the group that a node must not lead, because of a step that is under way.
+    #[serde(skip)]
+    barred: BTreeMap<NodeName, GroupName>,
 }
 
 impl OperationStore {
     pub(crate) fn rebuild_index(&mut self) {
         for operation in self.operations.values_mut() {
-            Arc::make_mut(operation).index_nodes();
+            Arc::make_mut(operation).index_places();
         }
     }
 
@@ -257,26 +284,20 @@ impl OperationStore {
     pub(crate) fn restored(&self, reason: &Text) -> Self {
         let mut store = self.clone();
         Arc::make_mut(&mut store.agents).clear();
+        store.barred.clear();
         for operation in store.operations.values_mut().filter(|it| !it.is_over) {
             let operation = Arc::make_mut(operation);
             operation.paused = Some(reason.clone());
             operation.steps.edit_all(|step| {
                 if step.is_under_way() {
+                    // Only level 3 marks steps as unsettled.
+                    step.record.interruptions += u32::from(step.record.is_unsettled);
                     step.phase = StepPhase::Waiting;
                 }
             });
         }
         store
     }
-}
-
-/// What an agent said, as far as it is kept.
-fn shortened(said: &str) -> String {
-    let mut end = said.len().min(SAID_BYTES_MAX);
-    while !said.is_char_boundary(end) {
-        end -= 1;
-    }
-    said[..end].to_owned()
 }
 
 impl State {
@@ -286,45 +307,16 @@ impl State {
         operations.map(|(number, operation)| (*number, operation.as_ref()))
     }
 
-    /// The agents, by the node that they work on.
-    pub fn agents(&self) -> impl Iterator<Item = (&NodeName, &Agent)> {
-        self.operations.agents.iter()
-    }
-
     /// When any agent's orders changed last.
     #[must_use]
     pub fn ordered_at(&self) -> Revision {
         self.operations.ordered_at
     }
 
-    /// What a session's agent is to do.
-    #[must_use]
-    pub fn orders_for(&self, session: SessionId) -> Vec<StepOrder> {
-        let mut orders = Vec::new();
-        for (number, operation) in self.operations().filter(|(_, it)| !it.is_over) {
-            for (at, step) in operation.steps.under_way() {
-                if let StepPhase::Ordered {
-                    session: by,
-                    token,
-                    undoes,
-                } = step.phase
-                    && by == session
-                {
-                    let planned = operation.planned_at(at);
-                    orders.push(StepOrder {
-                        operation: number,
-                        step: u32::try_from(at).expect("at most STEPS_MAX"),
-                        attempt: step.attempt,
-                        token,
-                        run: planned.run.clone(),
-                        arguments: planned.arguments.clone(),
-                        undoes,
-                        is_repeated: step.attempt > 1,
-                    });
-                }
-            }
-        }
-        orders
+    /// An operation that works on a group's data, if any.
+    pub(crate) fn operation_on(&self, group: &GroupName) -> Option<OperationNumber> {
+        let mut running = self.running_operations();
+        Some(running.find(|(_, it)| it.groups.contains(group))?.0)
     }
 
     /// What the agent of a node says about the label by which an operation is limited.
@@ -350,20 +342,6 @@ impl State {
             .ok_or(Rejection::UnknownOperation { operation: number })
     }
 
-    /// An operator decides about a node: steps that drained it do not open it again.
-    pub(crate) fn keep_admission(&mut self, node: &NodeName) {
-        let drained = self.operations().flat_map(|(number, operation)| {
-            let here = operation
-                .steps
-                .drained()
-                .filter(|(_, step)| step.node.as_ref() == Some(node));
-            here.map(move |(at, _)| (number, at))
-        });
-        for (number, at) in drained.collect::<Vec<_>>() {
-            self.step_mut(number, at).drained = false;
-        }
-    }
-
     fn step_mut(&mut self, number: OperationNumber, at: usize) -> StepMut<'_> {
         let operation = Arc::make_mut(&mut self.operations)
             .operations
@@ -375,17 +353,6 @@ impl State {
 
     fn running_operations(&self) -> impl Iterator<Item = (OperationNumber, &Operation)> {
         self.operations().filter(|(_, it)| !it.is_over)
-    }
-
-    /// Lets a node that was drained for a step be elected again.
-    fn reopen(&mut self, cx: &mut Context<'_>, node: &NodeName) {
-        let is_drained = self
-            .node(node)
-            .is_some_and(|node| node.admission == NodeAdmission::Draining);
-        if is_drained {
-            let opened = self.admit_node(cx, node, NodeAdmission::Open);
-            opened.expect("a known node can be opened");
-        }
     }
 
     fn pause_operation(&mut self, cx: &mut Context<'_>, number: OperationNumber, why: Message) {
@@ -409,131 +376,25 @@ impl State {
         found.is_over = true;
         found.paused = None;
         let title = found.plan.title.clone();
-        let what = match found.undoes {
-            true => Message::OperationUndone { operation, title },
-            false => Message::OperationDone { operation, title },
+        let (skipped, undoes) = (found.steps_skipped(), found.undoes);
+        let what = if found.progress.is_cancelled {
+            Message::OperationCancelled { operation, title }
+        } else if skipped > 0 && self.has_planners() {
+            Message::OperationEndedWithSkips {
+                operation,
+                title,
+                undoes,
+                skipped,
+            }
+        } else if undoes {
+            Message::OperationUndone { operation, title }
+        } else {
+            Message::OperationDone { operation, title }
         };
         cx.notes.steps.push(Change::Step {
             operation,
             node: None,
             what: what.into(),
         });
-    }
-
-    pub(crate) fn offer_steps(
-        &mut self,
-        cx: &mut Context<'_>,
-        session: SessionKey,
-        node: &NodeName,
-        labels: &BTreeMap<String, String>,
-        commands: &BTreeSet<String>,
-    ) -> Outcome {
-        self.unrevoked(session)?;
-        validate::at_most(Quantity::AgentCommands, commands.len(), WORDS_MAX)?;
-        let before = self.operations.agents.get(node);
-        if let Some(other) = before.filter(|agent| agent.session != session.id) {
-            return Err(Rejection::NodeLive {
-                node: node.clone(),
-                session: other.session,
-            });
-        }
-        let agent = Agent {
-            session: session.id,
-            labels: labels.clone(),
-            commands: commands.clone(),
-        };
-        if before != Some(&agent) {
-            let store = Arc::make_mut(&mut self.operations);
-            // A session works on one node.
-            Arc::make_mut(&mut store.agents).retain(|_, agent| agent.session != session.id);
-            Arc::make_mut(&mut store.agents).insert(node.clone(), agent);
-            self.touch_operations(cx);
-        }
-        Self::done()
-    }
-
-    /// Forgets the agents of sessions that ended.
-    pub(crate) fn drop_agents(&mut self, cx: &mut Context<'_>, session: SessionId) {
-        let found = self.agents().find(|(_, agent)| agent.session == session);
-        if let Some(node) = found.map(|(node, _)| node.clone()) {
-            self.renew_name(crate::access::owners::Name::Agent(node));
-            let store = Arc::make_mut(&mut self.operations);
-            Arc::make_mut(&mut store.agents).retain(|_, agent| agent.session != session);
-            self.touch_operations(cx);
-        }
-    }
-
-    pub(crate) fn report_step(
-        &mut self,
-        cx: &mut Context<'_>,
-        session: SessionKey,
-        (number, at, attempt): (OperationNumber, u32, u32),
-        result: &StepResult,
-    ) -> Outcome {
-        self.unrevoked(session)?;
-        let operation = self.operation_mut(number)?;
-        let (tries, title) = (operation.plan.limits.tries, operation.plan.title.clone());
-        let step = operation.steps.get(at as usize).filter(|step| {
-            let is_by =
-                matches!(step.phase, StepPhase::Ordered { session: by, .. } if by == session.id);
-            is_by && step.attempt == attempt
-        });
-        let step = step.ok_or(Rejection::StaleStep {
-            operation: number,
-            step: at,
-        })?;
-        let StepPhase::Ordered { undoes, .. } = step.phase else {
-            unreachable!("only an ordered step was found");
-        };
-        let mut step = operation.steps.edit(at as usize);
-        let node = step.node.clone();
-        let end = match result {
-            StepResult::Running(said) => {
-                step.said = shortened(said);
-                cx.changed = true;
-                return Self::done();
-            }
-            StepResult::Done => {
-                step.said = String::new();
-                step.phase = match undoes {
-                    true => StepPhase::Undone,
-                    false => StepPhase::Returning,
-                };
-                if undoes {
-                    StepEnd::Undone
-                } else {
-                    StepEnd::Done
-                }
-            }
-            StepResult::Failed(why) => {
-                step.said = shortened(why);
-                step.failed += 1;
-                step.phase = match step.failed >= tries {
-                    true => StepPhase::Failed,
-                    false => StepPhase::Waiting,
-                };
-                StepEnd::Failed(step.said.clone())
-            }
-        };
-        let is_undone = step.phase == StepPhase::Undone && std::mem::take(&mut step.drained);
-        drop(step);
-        if let Some(node) = node.as_ref().filter(|_| is_undone) {
-            self.reopen(cx, node);
-        }
-
-        cx.notes.steps.push(Change::Step {
-            operation: number,
-            node: node.clone(),
-            what: Message::StepEnded {
-                operation: number,
-                title,
-                step: at,
-                node,
-                end,
-            }
-            .into(),
-        });
-        self.touch_operations(cx);
-        Self::done()
     }
 }

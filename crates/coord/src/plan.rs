@@ -3,7 +3,9 @@
 //! The leader calls [`State::plan`] off its step thread, proposes the commands in order, and plans
 //! again. Apply never calls a planner, so servers whose planners differ still agree.
 
-use quorate_types::{ClusterTime, Revision};
+use std::collections::BTreeMap;
+
+use quorate_types::{ClusterTime, Revision, SessionId, WallTime};
 
 use crate::command::Command;
 use crate::context::Context;
@@ -14,6 +16,15 @@ use crate::state::State;
 
 /// Most actions in one entry, because clients' writes wait behind it.
 const ACTIONS_PER_ENTRY: usize = 32;
+
+/// What the leader knows beside the state.
+#[derive(Clone, Debug, Default)]
+pub struct PlanInput {
+    /// Its wall clock, for maintenance windows.
+    pub wall: WallTime,
+    /// When it last got a keep-alive of each of [`State::sessions_in_doubt`].
+    pub heard: BTreeMap<SessionId, ClusterTime>,
+}
 
 /// What the planners want done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -77,11 +88,14 @@ impl State {
     /// Runs the planners, which takes time in proportion to the shards and steps. An empty plan
     /// stays empty until the revision changes or its `wake_at` has come.
     #[must_use]
-    pub fn plan(&self) -> Plan {
+    pub fn plan(&self, input: &PlanInput) -> Plan {
         if !self.needs_planning() {
             return Plan::default();
         }
-        let (operations, shards) = (self.plan_operation_actions(), self.plan_shard_actions());
+        let (operations, shards) = (
+            self.plan_operation_actions(input),
+            self.plan_shard_actions(),
+        );
         let steps = operations
             .actions
             .chunks(ACTIONS_PER_ENTRY)

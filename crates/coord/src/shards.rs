@@ -359,6 +359,18 @@ impl State {
         }
     }
 
+    /// The shards whose slots a split or a merge is changing.
+    pub(crate) fn resharding(&self) -> BTreeSet<&GroupName> {
+        let mut names = BTreeSet::new();
+        for id in self.shards.index.all_linked() {
+            let shard = &self.shards.shards[&id];
+            if let Some(other) = shard.merges_into.as_ref().or(shard.split_from.as_ref()) {
+                names.extend([&self.by_id(id).key.name, other]);
+            }
+        }
+        names
+    }
+
     /// Both shards of each merge, and shards that give slots away in a split. Their leadership does
     /// not move for balance.
     pub(crate) fn merging(&self) -> BTreeSet<GroupId> {

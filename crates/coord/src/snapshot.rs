@@ -52,7 +52,7 @@ impl Serialize for Image {
         let has_access = self.first.feature_level >= FEATURE_LEVEL_OF_ACCESS;
         let has_planners = self.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS;
         let mut parts =
-            to.serialize_tuple(1 + 5 * usize::from(has_access) + 3 * usize::from(has_planners))?;
+            to.serialize_tuple(1 + 5 * usize::from(has_access) + 4 * usize::from(has_planners))?;
         parts.serialize_element(&self.first)?;
         if has_access {
             parts.serialize_element(&self.access)?;
@@ -65,6 +65,7 @@ impl Serialize for Image {
             parts.serialize_element(&self.shards.level3_part())?;
             parts.serialize_element(&self.polls)?;
             parts.serialize_element(self.access.level3_part())?;
+            parts.serialize_element(&self.operations.level3_part())?;
         }
         parts.end()
     }
@@ -106,12 +107,15 @@ impl<'de> Deserialize<'de> for Image {
                     image.polls = parts.next_element()?.ok_or_else(|| missing(7))?;
                     let owners = parts.next_element()?.ok_or_else(|| missing(8))?;
                     image.access.load_level3_part(owners);
+                    let part = parts.next_element()?.ok_or_else(|| missing(9))?;
+                    let loaded = Arc::make_mut(&mut image.operations).load_level3_part(part);
+                    loaded.map_err(A::Error::custom)?;
                 }
                 Ok(image)
             }
         }
 
-        from.deserialize_tuple(9, Parts)
+        from.deserialize_tuple(10, Parts)
     }
 }
 

@@ -115,7 +115,7 @@ pub(crate) struct Serving {
 impl Serving {
     /// The cluster time of an entry proposed at `now`: its value at takeover, plus the time since
     /// on this leader's clock.
-    fn stamp_at(&self, now: Time) -> ClusterTime {
+    pub(crate) fn stamp_at(&self, now: Time) -> ClusterTime {
         let (base, since) = self.stamp;
         base.plus_ms(u64::try_from(now.since(since).as_millis()).unwrap_or(u64::MAX))
     }

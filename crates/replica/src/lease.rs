@@ -37,6 +37,8 @@ struct Lease {
     /// When its newest keep-alive arrived, or else the takeover or its opening. Every answer was to
     /// a keep-alive that arrived no later, or waits until a mark is removed.
     heard: Time,
+    /// Whether `heard` is the time of a keep-alive.
+    has_spoken: bool,
     logged: Logged,
     /// When to mark it, unless it speaks.
     mark_at: Time,
@@ -58,6 +60,7 @@ impl Lease {
         Self {
             ttl,
             heard: since,
+            has_spoken: false,
             logged: Logged::Heard,
             mark_at: since + silence_max(ttl),
             marked_until: None,
@@ -264,7 +267,7 @@ impl Leases {
     /// during the confirmation round. Returns what the answer has to wait for.
     pub(crate) fn heard(&mut self, session: SessionKey, now: Time) -> Logged {
         self.edit(session, |lease, _| {
-            lease.heard = now;
+            (lease.heard, lease.has_spoken) = (now, true);
             lease.mark_at = now + silence_max(lease.ttl);
             lease.marked_until = None;
             lease.credited = Duration::ZERO;
@@ -272,6 +275,12 @@ impl Leases {
             lease.graced = Time::ZERO;
         });
         self.logged(session)
+    }
+
+    /// When the session's newest keep-alive reached this leader, if any has.
+    pub(crate) fn last_keep_alive(&self, session: SessionKey) -> Option<Time> {
+        let lease = self.leases.get(&session)?;
+        lease.has_spoken.then_some(lease.heard)
     }
 
     fn logged(&self, session: SessionKey) -> Logged {

@@ -3,12 +3,12 @@
 //! One plan is made or proposed at a time, and one of its entries is in the log unapplied, so
 //! clients' writes never queue behind a whole plan. Deliberately absent: the thread.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use quorate_consensus::Output as Order;
-use quorate_coord::{Command, Envelope, Plan, State};
-use quorate_types::{ClusterTime, LogIndex, Revision, Term, Time};
+use quorate_coord::{Command, Envelope, Plan, PlanInput, State};
+use quorate_types::{ClusterTime, LogIndex, Revision, SessionId, Term, Time, WallTime};
 
 use crate::output::Output;
 use crate::replica::Replica;
@@ -38,15 +38,17 @@ pub enum PlannerFault {
 pub struct PlanRequest {
     term: Term,
     state: State,
+    heard: BTreeMap<SessionId, ClusterTime>,
 }
 
 impl PlanRequest {
     /// Runs the planners. This is pure computation, but may take long.
     #[must_use]
-    pub fn run(&self) -> Planned {
+    pub fn run(&self, wall: WallTime) -> Planned {
+        let heard = self.heard.clone();
         Planned {
             term: self.term,
-            plan: Some(self.state.plan()),
+            plan: Some(self.state.plan(&PlanInput { wall, heard })),
         }
     }
 
@@ -127,7 +129,15 @@ impl Replica {
         let Some(command) = planning.queue.front().cloned() else {
             planning.requested = Some(now);
             planning.seen = Some(self.state.revision());
+            let serving = lead.serving.as_ref().expect("it serves");
+            let heard = self.state.sessions_in_doubt().filter_map(|id| {
+                let at = serving
+                    .leases
+                    .last_keep_alive(self.state.session(id)?.key)?;
+                Some((id, serving.stamp_at(at)))
+            });
             out.push(Output::Plan(Box::new(PlanRequest {
+                heard: heard.collect(),
                 term: lead.term,
                 state: self.state.clone(),
             })));

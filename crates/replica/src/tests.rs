@@ -153,7 +153,11 @@ impl Cluster {
                         None => inputs.push_back(Input::Applied(Box::new(entry.apply()))),
                     },
                     Output::Plan(request) => {
-                        let planner = self.planners.get(&id).copied().unwrap_or(PlanRequest::run);
+                        let planner = self
+                            .planners
+                            .get(&id)
+                            .copied()
+                            .unwrap_or(|it| it.run(WallTime::default()));
                         inputs.push_back(Input::Planned(planner(&request)));
                     }
                     Output::Fatal(error) => {

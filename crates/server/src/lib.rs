@@ -17,6 +17,7 @@ mod etcd;
 mod http;
 mod membership;
 mod metrics;
+mod operation_watch;
 mod peer;
 mod probes;
 mod publish;

@@ -35,6 +35,10 @@ pub(crate) struct Metrics {
     pub(crate) shards_leaderless: Gauge,
     pub(crate) shards_under_replicated: Gauge,
     pub(crate) shards_stuck: Gauge,
+    pub(crate) operations_running: Gauge,
+    pub(crate) operations_paused: Gauge,
+    pub(crate) agents_missing: Gauge,
+    pub(crate) nodes_unhealthy: Gauge,
     pub(crate) planner_seconds: Histogram,
     pub(crate) planner_busy: Gauge,
     pub(crate) planner_actions: Counter,
@@ -207,6 +211,19 @@ impl Metrics {
             shards_stuck: gauge(
                 "quorate_shards_stuck",
                 "Shards whose move makes no progress.",
+            ),
+            operations_running: gauge(
+                "quorate_operations_running",
+                "Operations that are neither paused nor over.",
+            ),
+            operations_paused: gauge(
+                "quorate_operations_paused",
+                "Operations that wait for an operator.",
+            ),
+            agents_missing: gauge("quorate_agents_missing", "Known agents without a session."),
+            nodes_unhealthy: gauge(
+                "quorate_nodes_unhealthy",
+                "Nodes with an agent whose health command fails, or whose service lost its session.",
             ),
             planner_seconds: seconds(
                 "quorate_planner_seconds",

@@ -216,6 +216,11 @@ async fn metrics(State(web): State<Web>) -> Response {
     metrics.shards_leaderless.set(shards.leaderless);
     metrics.shards_under_replicated.set(shards.under_replicated);
     metrics.shards_stuck.set(shards.stuck);
+    let operations = crate::operation_watch::OperationHealth::of(&version.state);
+    metrics.operations_running.set(operations.running);
+    metrics.operations_paused.set(operations.paused);
+    metrics.agents_missing.set(operations.agents_missing);
+    metrics.nodes_unhealthy.set(operations.nodes_unhealthy);
     web.api.metrics.set_sessions(version.state.session_count());
     if let Ok(Some(status)) = timeout(READY_TIMEOUT, web.api.calls.status()).await {
         web.api

@@ -503,6 +503,7 @@ fn start(
         metrics: Arc::clone(&metrics),
     }));
     let publisher = Arc::clone(&running.publisher);
+    runtime.spawn(crate::operation_watch::log_forever(Arc::clone(&publisher)));
     runtime.spawn(async move { publisher.forget_forever().await });
     runtime.spawn(upkeep::keep_up_forever(
         tls,

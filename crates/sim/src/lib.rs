@@ -16,6 +16,7 @@ pub mod clock;
 mod connection;
 mod elections;
 pub mod faults;
+pub mod fleet;
 mod forger;
 pub mod key_watch;
 mod large;

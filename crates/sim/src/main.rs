@@ -3,13 +3,14 @@
 use std::process::ExitCode;
 use std::sync::Mutex;
 
+use quorate_sim::checkers::Violation;
 use quorate_sim::options::Options;
 use quorate_sim::run::{run, run_case};
 use quorate_sim::scenarios;
 use quorate_sim::shrink::shrink;
-use quorate_sim::stores;
 use quorate_sim::summary::replay;
 use quorate_sim::trace::Trace;
+use quorate_sim::{fleet, stores};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -18,7 +19,8 @@ fn main() -> ExitCode {
     let options = Options::read(std::env::args_os()).unwrap_or_else(|wrong| wrong.exit());
     match &options.scenario {
         Some(name) => run_scenarios(&options, name),
-        None if options.stores => run_stores(&options),
+        None if options.stores => run_small(&options, "stores", stores::run, &stores::EXPECTED),
+        None if options.fleet => run_small(&options, "fleet", fleet::run, &fleet::EXPECTED),
         None => run_seeds(&options),
     }
 }
@@ -66,12 +68,18 @@ fn run_scenarios(options: &Options, name: &str) -> ExitCode {
     }
 }
 
-fn run_stores(options: &Options) -> ExitCode {
+/// Runs the seeds of a world without servers. `flag` selects it; `expected` must happen in it.
+fn run_small(
+    options: &Options,
+    flag: &str,
+    world: fn(u64, bool) -> (stores::Counts, Option<Violation>),
+    expected: &[&'static str],
+) -> ExitCode {
     let (seeds, jobs) = (options.seeds(), options.jobs());
     let found = Mutex::new((stores::Counts::new(), 0));
     let run = |job: usize| {
         for seed in seeds.clone().skip(job).step_by(jobs) {
-            let (counts, violation) = stores::run(seed, options.traces());
+            let (counts, violation) = world(seed, options.traces());
             let (sums, failures) = &mut *found.lock().expect("no holder of this lock panics");
             for (what, count) in counts {
                 *sums.entry(what).or_default() += count;
@@ -80,7 +88,7 @@ fn run_stores(options: &Options) -> ExitCode {
                 *failures += 1;
                 println!("FAILED seed {seed}: {violation}");
                 println!(
-                    "  replay: cargo run --release -p quorate-sim -- --stores --seed {seed} --trace"
+                    "  replay: cargo run --release -p quorate-sim -- --{flag} --seed {seed} --trace"
                 );
             }
             if *failures >= options.failures_max.get() {
@@ -94,9 +102,9 @@ fn run_stores(options: &Options) -> ExitCode {
         println!("{count:>14}  {what}");
     }
     let is_long = seeds.clone().count() >= 100 && failures == 0;
-    let idle = stores::EXPECTED
-        .into_iter()
-        .find(|it| is_long && !sums.contains_key(it));
+    let idle = expected
+        .iter()
+        .find(|it| is_long && !sums.contains_key(*it));
     idle.iter().for_each(|what| println!("FAILED: no {what}"));
     println!("seeds {seeds:?}: {failures} failed");
     ExitCode::from(u8::from(failures > 0 || idle.is_some()))

@@ -51,6 +51,9 @@ pub struct Options {
     /// Run worlds of stores with replica sets instead, around a backbone that never fails.
     #[arg(long, conflicts_with = "scenario")]
     pub stores: bool,
+    /// Run operations over nodes whose real health is hidden, around a backbone that never fails.
+    #[arg(long, conflicts_with_all = ["scenario", "stores"])]
+    pub fleet: bool,
     /// Run a named scenario instead of random worlds (`all`: every one; `list`: their names).
     #[arg(long, value_name = "NAME", value_parser = scenario)]
     pub scenario: Option<String>,

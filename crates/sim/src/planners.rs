@@ -27,7 +27,7 @@ impl World {
     }
 
     pub(crate) fn finish_planning(&mut self, server: usize, request: &PlanRequest) {
-        let mut planned = request.run();
+        let mut planned = request.run(quorate_types::WallTime::default());
         // Every third server keeps the shipping planners.
         let is_faulty = self.setup.planners_differ && server % 3 != 2 && !self.is_calm();
         if let Some(plan) = planned.plan.as_mut().filter(|_| is_faulty) {
@@ -101,7 +101,9 @@ fn invent_moves(state: &State, random: &mut Rng) -> Option<Command> {
 }
 
 fn invent_steps(state: &State, random: &mut Rng) -> Option<Command> {
-    use OperationActionKind::{Begin, End, Finish, HandOver, Order, Pause};
+    use OperationActionKind::{
+        Begin, End, Finish, HandOver, Order, Pause, PauseAfterCanary, PauseStalled,
+    };
     let running: Vec<_> = state.operations().filter(|(_, it)| !it.is_over).collect();
     let actions = (0..6).map(|_| {
         let (operation, found) = *random.choice(&running)?;
@@ -114,6 +116,8 @@ fn invent_steps(state: &State, random: &mut Rng) -> Option<Command> {
             Order(at),
             Finish(at),
             Pause,
+            PauseAfterCanary,
+            PauseStalled,
             End,
         ];
         Some(OperationAction {

@@ -80,6 +80,20 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::SetRestored
         | M::NoLossToAccept
         | M::PolicyOfSet
+        | M::InStep
+        | M::InOperation { .. }
+        | M::GroupReshards { .. }
+        | M::PlanOutdated { .. }
+        | M::StepRunsOrIsOver { .. }
+        | M::CannotResume { .. }
+        | M::IsCancelled
+        | M::CanaryDone { .. }
+        | M::NoProgress { .. }
+        | M::CancelOperation { .. }
+        | M::ExcludeNode { .. }
+        | M::ForgetAgent { .. }
+        | M::OperationCancelled { .. }
+        | M::OperationEndedWithSkips { .. }
         | M::AcceptLoss { .. }
         | M::ReleaseName { .. } => String::new(),
         M::SingleSlot => "it has a single slot".into(),
@@ -279,6 +293,13 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::NodesPerLabel => "the number of nodes for each value of a label",
         Quantity::StepArguments => "the arguments of a step",
         Quantity::Operations => "the operations under way",
+        // Level 2 never makes these.
+        Quantity::Canaries
+        | Quantity::StepDelay
+        | Quantity::WaitMax
+        | Quantity::WindowDays
+        | Quantity::WindowOpening
+        | Quantity::WindowLength => "",
         Quantity::Step => "the step",
         Quantity::AgentCommands => "the commands of an agent",
         Quantity::Retention => "how long the record is kept",

@@ -345,6 +345,49 @@ pub enum Message {
         node: NodeName,
     },
     PolicyOfSet,
+    InStep,
+    InOperation {
+        operation: OperationNumber,
+    },
+    GroupReshards {
+        group: GroupName,
+    },
+    PlanOutdated {
+        group: GroupName,
+    },
+    StepRunsOrIsOver {
+        step: u32,
+    },
+    CannotResume {
+        why: Box<Message>,
+    },
+    IsCancelled,
+    CanaryDone {
+        steps: u32,
+    },
+    NoProgress {
+        ms: u64,
+    },
+    CancelOperation {
+        operation: OperationNumber,
+    },
+    ExcludeNode {
+        operation: OperationNumber,
+        node: NodeName,
+    },
+    ForgetAgent {
+        node: NodeName,
+    },
+    OperationCancelled {
+        operation: OperationNumber,
+        title: String,
+    },
+    OperationEndedWithSkips {
+        operation: OperationNumber,
+        title: String,
+        undoes: bool,
+        skipped: usize,
+    },
 }
 
 /// How an attempt at a step of an operation ended.
@@ -408,4 +451,10 @@ pub enum Quantity {
     User,
     AdminPrefix,
     GrantPrefixSize,
+    Canaries,
+    StepDelay,
+    WaitMax,
+    WindowDays,
+    WindowOpening,
+    WindowLength,
 }

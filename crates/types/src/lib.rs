@@ -7,6 +7,7 @@ mod access;
 mod name;
 mod number;
 mod operation;
+mod pacing;
 mod payload;
 mod replica;
 mod shard;
@@ -25,6 +26,7 @@ pub use operation::{
     OperationLimits, OperationOrder, OperationPlan, OperationStage, OperationStep, StepCondition,
     StepOrder, StepPlace, StepResult,
 };
+pub use pacing::{MaintenanceWindow, NodeHealth, OperationPacing, StepOutcome, StepReport};
 pub use payload::Payload;
 pub use replica::{
     Assignment, DataPosition, Member, PollAnswer, ReplicaDirective, ReplicaReport, ReplicaRole,
@@ -35,8 +37,8 @@ pub use shard::{
     stable_hash,
 };
 pub use spec::{
-    BATCH_MAX, ContenderSpec, DeposeQuorum, ElectionPolicy, GroupSpec, NodeAdmission,
-    OverduePolicy, REASON_BYTES_MAX, SPEC_BYTES_MAX, TransferMode,
+    BATCH_MAX, ContenderSpec, DeposeQuorum, EPHEMERAL_LABEL, ElectionPolicy, GroupSpec,
+    NodeAdmission, OverduePolicy, REASON_BYTES_MAX, SPEC_BYTES_MAX, TransferMode,
 };
 pub use tenure::{
     Cause, Directive, DirectiveKind, FaultReport, GroupKey, Part, Phase, Position, Predecessor,

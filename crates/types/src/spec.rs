@@ -10,6 +10,8 @@ use crate::ProposedConfiguration;
 pub const SPEC_BYTES_MAX: usize = 64 * 1024;
 /// Most groups, contenders or reports in one batch.
 pub const BATCH_MAX: usize = 10_000;
+/// The label of a node whose name is never used again. Its cordon or drain ends with its session.
+pub const EPHEMERAL_LABEL: &str = "quorate.ephemeral";
 /// Longest reason in a fault report, in bytes.
 pub const REASON_BYTES_MAX: usize = 256;
 

@@ -3,8 +3,10 @@
 mod access;
 mod call;
 mod error;
+mod extensible;
 mod group;
 mod operation;
+mod operation_details;
 mod proof;
 mod record;
 mod replica;
@@ -41,6 +43,10 @@ pub use operation::{
     AgentView, ListOperations, OfferSteps, OperationList, OperationStarted, OperationStatus,
     OperationView, ReportStep, StartOperation, SteerOperation, StepOrders, StepStatus, StepView,
     TakeSteps,
+};
+pub use operation_details::{
+    AgentDetail, AgentOrder, AgentOrders, CancelOperation, EndStep, ExcludeNode, ForgetAgent,
+    OfferAgent, OperationDetail, OperationDetails, StartPacedOperation, StepDetail,
 };
 pub use proof::{ListKeys, ProveTenure, SignedProof};
 pub use quorate_record::{Hash, Subject};
@@ -327,6 +333,54 @@ pub trait Api: Send + Sync + 'static {
     /// Frees the name of a node and of its agent.
     async fn release_name(&self, _caller: Caller, _request: ReleaseName) -> Result<Done, ApiError> {
         Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// Starts an operation with pacing.
+    async fn start_paced_operation(
+        &self,
+        _caller: Caller,
+        _request: StartPacedOperation,
+    ) -> Result<OperationStarted, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
+    }
+    /// Operations with times and output, and all known agents.
+    async fn describe_operations(
+        &self,
+        _caller: Caller,
+        _request: ListOperations,
+    ) -> Result<OperationDetails, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
+    }
+    /// Ends an operation without undoing it. A second call also stops its running steps.
+    async fn cancel_operation(
+        &self,
+        _caller: Caller,
+        _request: CancelOperation,
+    ) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
+    }
+    /// Leaves a node out of an operation, and out of its budget.
+    async fn exclude_node(&self, _caller: Caller, _request: ExcludeNode) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
+    }
+    /// Forgets an agent that is gone, or that its node had a session.
+    async fn forget_agent(&self, _caller: Caller, _request: ForgetAgent) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
+    }
+    /// Offers to run steps on a node, with the node's health. Call it again when either changes.
+    async fn offer_agent(&self, _caller: Caller, _request: OfferAgent) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
+    }
+    /// An agent's orders, with their history. Answers once they changed, or after some seconds.
+    async fn take_orders(
+        &self,
+        _caller: Caller,
+        _request: TakeSteps,
+    ) -> Result<AgentOrders, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
+    }
+    /// Reports how an order ended, with its output.
+    async fn end_step(&self, _caller: Caller, _request: EndStep) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
     }
     /// Watches the routes of a set.
     async fn watch_routes(

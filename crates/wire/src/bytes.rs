@@ -6,14 +6,15 @@ use prost::Message;
 
 use crate::ProofKeys;
 use crate::api::{
-    AbortTransfer, AcceptLoss, AccessList, AdmitNode, ApiError, BlockedList, ChangeAccess,
-    ChangeList, Contract, CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, Done,
-    ExplainGroup, Explanation, FinishMerge, Freshness, GetGroup, GroupDetail, GroupPage,
-    HostReplicas, HostShards, ListAccess, ListBlocked, ListChanges, ListGroups, ListKeys,
-    ListOperations, ListShards, Moving, NodeDown, NodeList, NodeUp, OfferSteps, OperationList,
-    OperationStarted, PageShards, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage,
-    RecordProof, ReleaseName, ReportReplicas, ReportStep, RequestDone, RevokeSession, RouteUpdate,
-    ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation,
+    AbortTransfer, AcceptLoss, AccessList, AdmitNode, AgentOrders, ApiError, BlockedList,
+    CancelOperation, ChangeAccess, ChangeList, Contract, CreateGroups, CreateShards, DecideChange,
+    Decided, DeleteGroup, Done, EndStep, ExcludeNode, ExplainGroup, Explanation, FinishMerge,
+    ForgetAgent, Freshness, GetGroup, GroupDetail, GroupPage, HostReplicas, HostShards, ListAccess,
+    ListBlocked, ListChanges, ListGroups, ListKeys, ListOperations, ListShards, Moving, NodeDown,
+    NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails, OperationList, OperationStarted,
+    PageShards, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage, RecordProof,
+    ReleaseName, ReportReplicas, ReportStep, RequestDone, RevokeSession, RouteUpdate, ServerStatus,
+    SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
     SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup, TransferLeader,
     UpdateGroup, WatchGroups, WatchItem, WatchRoutes,
 };
@@ -118,6 +119,14 @@ as_protobuf! {
     ReleaseName: ReleaseNameRequest,
     WatchRoutes: WatchRoutesRequest,
     RouteUpdate: RouteUpdate,
+    StartPacedOperation: StartPacedOperationRequest,
+    CancelOperation: CancelOperationRequest,
+    ExcludeNode: ExcludeNodeRequest,
+    ForgetAgent: ForgetAgentRequest,
+    OfferAgent: OfferAgentRequest,
+    EndStep: EndStepRequest,
+    OperationDetails: DescribeOperationsReply,
+    AgentOrders: TakeOrdersReply,
 }
 
 #[cfg(test)]

@@ -9,17 +9,19 @@ use tonic::{Request, Status};
 
 use crate::ProofKeys;
 use crate::api::{
-    AbortTransfer, AcceptLoss, AccessList, AdmitNode, ApiError, ApiErrorKind, ApiStream,
-    BlockedList, ChangeAccess, ChangeList, ChangeMembers, Contract, CreateGroups, CreateShards,
-    DecideChange, Decided, DeleteGroup, Done, ExplainGroup, Explanation, FinishMerge, Freshness,
-    GetGroup, GroupDetail, GroupPage, HostReplicas, HostShards, ListAccess, ListBlocked,
-    ListChanges, ListGroups, ListKeys, ListOperations, ListShards, MESSAGE_BYTES_MAX, Membership,
-    Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferSteps, OperationList,
-    OperationStarted, PageShards, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage,
-    RecordProof, ReleaseName, ReportReplicas, ReportStep, RequestDone, RevokeSession, RouteUpdate,
-    ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation,
-    SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup, TransferLeader,
-    UpdateGroup, Warning, WatchGroups, WatchItem, WatchRoutes,
+    AbortTransfer, AcceptLoss, AccessList, AdmitNode, AgentOrders, ApiError, ApiErrorKind,
+    ApiStream, BlockedList, CancelOperation, ChangeAccess, ChangeList, ChangeMembers, Contract,
+    CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, Done, EndStep, ExcludeNode,
+    ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup, GroupDetail,
+    GroupPage, HostReplicas, HostShards, ListAccess, ListBlocked, ListChanges, ListGroups,
+    ListKeys, ListOperations, ListShards, MESSAGE_BYTES_MAX, Membership, Moving,
+    NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails,
+    OperationList, OperationStarted, PageShards, ProveRecord, ProveTenure, ReadRecord, Rebalance,
+    RecordPage, RecordProof, ReleaseName, ReportReplicas, ReportStep, RequestDone, RevokeSession,
+    RouteUpdate, ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof,
+    StartOperation, StartPacedOperation, SteerOperation, SteerShards, StepOrders, TakeShards,
+    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem,
+    WatchRoutes,
 };
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
@@ -410,6 +412,39 @@ impl ApiClient {
     unary! {
         /// Frees the name of a node and of its agent.
         release_name(ReleaseName) -> Done
+    }
+    unary! {
+        /// Starts an operation with pacing.
+        start_paced_operation(StartPacedOperation) -> OperationStarted
+    }
+    unary! {
+        /// Operations with times and output, and all known agents.
+        describe_operations(ListOperations) -> OperationDetails
+    }
+    unary! {
+        /// Ends an operation without undoing it. A second call also stops its running steps.
+        cancel_operation(CancelOperation) -> Done
+    }
+    unary! {
+        /// Leaves a node out of an operation, and out of its budget.
+        exclude_node(ExcludeNode) -> Done
+    }
+    unary! {
+        /// Forgets an agent that is gone, or that its node had a session.
+        forget_agent(ForgetAgent) -> Done
+    }
+    unary! {
+        /// Offers to run steps on a node, with the node's health. Call it again when either
+        /// changes.
+        offer_agent(OfferAgent) -> Done
+    }
+    unary! {
+        /// An agent's orders, with their history. Answers once they changed, or after some seconds.
+        take_orders(TakeSteps) -> AgentOrders
+    }
+    unary! {
+        /// Reports how an order ended, with its output.
+        end_step(EndStep) -> Done
     }
 
     /// Reads this server's status.

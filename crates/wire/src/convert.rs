@@ -6,6 +6,7 @@ mod call;
 mod error;
 mod group;
 mod operation;
+mod operation_details;
 mod proof;
 mod record;
 mod replica;
@@ -26,6 +27,26 @@ pub use error::{error_of, never_sent};
 
 /// The result of decoding.
 type Decoded<T> = Result<T, ApiError>;
+
+/// Converts a plain type and its message, in both directions.
+macro_rules! both_ways {
+    ($plain:ident, $message:ident, |$from:ident| $decode:expr, |$to:ident| $encode:expr) => {
+        impl TryFrom<proto::$message> for $plain {
+            type Error = ApiError;
+            fn try_from($from: proto::$message) -> Decoded<Self> {
+                Ok($decode)
+            }
+        }
+
+        impl From<$plain> for proto::$message {
+            fn from($to: $plain) -> Self {
+                $encode
+            }
+        }
+    };
+}
+
+use both_ways;
 
 fn missing(what: &str) -> ApiError {
     ApiError::invalid(format!("field `{what}` is missing"))

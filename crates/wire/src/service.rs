@@ -444,6 +444,62 @@ impl Quorate for Service {
         unary!(self, request, release_name)
     }
 
+    async fn start_paced_operation(
+        &self,
+        request: Request<proto::StartPacedOperationRequest>,
+    ) -> Answer<proto::StartOperationReply> {
+        unary!(self, request, start_paced_operation)
+    }
+
+    async fn describe_operations(
+        &self,
+        request: Request<proto::ListOperationsRequest>,
+    ) -> Answer<proto::DescribeOperationsReply> {
+        unary!(self, request, describe_operations)
+    }
+
+    async fn cancel_operation(
+        &self,
+        request: Request<proto::CancelOperationRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, cancel_operation)
+    }
+
+    async fn exclude_node(
+        &self,
+        request: Request<proto::ExcludeNodeRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, exclude_node)
+    }
+
+    async fn forget_agent(
+        &self,
+        request: Request<proto::ForgetAgentRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, forget_agent)
+    }
+
+    async fn offer_agent(
+        &self,
+        request: Request<proto::OfferAgentRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, offer_agent)
+    }
+
+    async fn take_orders(
+        &self,
+        request: Request<proto::TakeStepsRequest>,
+    ) -> Answer<proto::TakeOrdersReply> {
+        unary!(self, request, take_orders)
+    }
+
+    async fn end_step(
+        &self,
+        request: Request<proto::EndStepRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, end_step)
+    }
+
     async fn watch_routes(
         &self,
         request: Request<proto::WatchRoutesRequest>,

@@ -1,9 +1,10 @@
 //! Generates commands about operations and their agents.
 
-use quorate_coord::Command;
+use quorate_coord::{Command, OperationCommand};
 use quorate_types::{
-    NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPlan, OperationStage,
-    OperationStep, SessionKey, StepCondition, StepPlace, StepResult,
+    MaintenanceWindow, NodeHealth, NodeName, OperationLimits, OperationNumber, OperationOrder,
+    OperationPacing, OperationPlan, OperationStage, OperationStep, SessionKey, StepCondition,
+    StepOutcome, StepPlace, StepReport, StepResult,
 };
 
 use super::World;
@@ -11,7 +12,8 @@ use crate::input::Input;
 
 impl World {
     pub(super) fn operation_command(&self, input: &mut Input<'_>) -> Command {
-        match input.below(8) {
+        match input.below(11) {
+            8.. => Command::Operations(self.level3_command(input)),
             0 | 1 => Command::StartOperation { plan: plan(input) },
             2 => Self::offer(self.session(input), Self::node(input)),
             3 | 4 => {
@@ -28,6 +30,27 @@ impl World {
                 }
             }
             _ => self.report_step(input),
+        }
+    }
+
+    fn level3_command(&self, input: &mut Input<'_>) -> OperationCommand {
+        let number = OperationNumber(input.below(4));
+        match input.below(6) {
+            0 | 1 => OperationCommand::Start(Box::new((plan(input), pacing(input)))),
+            2 => OperationCommand::Cancel(number),
+            3 => OperationCommand::Exclude(number, Self::node(input)),
+            4 => OperationCommand::Forget(Self::node(input)),
+            _ => OperationCommand::Offer {
+                session: self.session(input),
+                node: Self::node(input),
+                labels: [("service".to_owned(), "db".to_owned())].into(),
+                commands: ["restart".to_owned()].into(),
+                health: match input.below(3) {
+                    0 => NodeHealth::Passing,
+                    1 => NodeHealth::Failing(input.text()),
+                    _ => NodeHealth::Unchecked,
+                },
+            },
         }
     }
 
@@ -58,6 +81,22 @@ impl World {
         } else {
             input.pick(running)
         };
+        if input.below(3) == 1 {
+            let mut report = StepReport::from(match input.below(4) {
+                0 => StepOutcome::Failed(input.text()),
+                1 => StepOutcome::NeedsOperator(input.text()),
+                _ => StepOutcome::Done,
+            });
+            report.stdout = input.text();
+            let report = Box::new(report);
+            return Command::Operations(OperationCommand::EndStep {
+                session,
+                operation,
+                step,
+                attempt,
+                report,
+            });
+        }
         let result = match input.below(4) {
             0 => StepResult::Failed(input.text()),
             1 => StepResult::Running(input.text()),
@@ -89,6 +128,21 @@ fn plan(input: &mut Input<'_>) -> OperationPlan {
             may_strand: input.flag(),
         },
     }
+}
+
+fn pacing(input: &mut Input<'_>) -> OperationPacing {
+    let mut pacing = OperationPacing::default();
+    pacing.canary = input.pick(0..3);
+    pacing.delay_ms = input.pick([0, 500, u64::MAX]);
+    pacing.leaders_last = input.flag();
+    pacing.wait_max_ms = input.pick([1_000, 5_000, 0]);
+    pacing.covers = (input.below(8) == 1).then(String::new);
+    pacing.window = (input.below(4) == 1).then(|| MaintenanceWindow {
+        days: input.pick([MaintenanceWindow::EVERY_DAY, 1, 0]),
+        opens_minute: input.pick([0, 1, u32::MAX]),
+        minutes: input.count(),
+    });
+    pacing
 }
 
 fn step(input: &mut Input<'_>) -> OperationStep {

@@ -1,10 +1,10 @@
 //! Generates planners' commands: the real planners' output, fresh or stale, and arbitrary actions.
 
 use quorate_coord::{
-    Command, OperationAction, OperationActionKind, OperationCommand, ReplicaStep, ShardAction,
-    ShardCommand,
+    Command, OperationAction, OperationActionKind, OperationCommand, PlanInput, ReplicaStep,
+    ShardAction, ShardCommand,
 };
-use quorate_types::{ClusterTime, OperationNumber, Revision};
+use quorate_types::{ClusterTime, OperationNumber, Revision, SessionId, WallTime};
 
 use super::World;
 use crate::input::Input;
@@ -12,7 +12,13 @@ use crate::input::Input;
 impl World {
     /// Runs the real planners, and usually applies their plan at once.
     pub(super) fn plan(&mut self, input: &mut Input<'_>) {
-        let commands = self.state.plan().commands;
+        let heard = self
+            .state
+            .sessions_in_doubt()
+            .map(|it| (it, ClusterTime(input.number(self.now.0))));
+        let heard = heard.collect();
+        let wall = WallTime(input.number(self.now.0));
+        let commands = self.state.plan(&PlanInput { wall, heard }).commands;
         self.planned.extend(commands.iter().cloned());
         if input.below(4) != 1 {
             for command in commands {
@@ -71,8 +77,11 @@ impl World {
 }
 
 fn operation_action(input: &mut Input<'_>) -> OperationAction {
-    use OperationActionKind::{Begin, End, Finish, HandOver, Order, Pause};
+    use OperationActionKind::{
+        Begin, End, Finish, HandOver, Heard, Order, Pause, PauseAfterCanary, PauseStalled,
+    };
     let step = input.pick([0, 1, 2, 3, u32::MAX]);
+    let session = SessionId(input.below(6));
     OperationAction {
         operation: OperationNumber(input.count().into()),
         undoes: input.below(4) == 1,
@@ -83,6 +92,9 @@ fn operation_action(input: &mut Input<'_>) -> OperationAction {
             Finish(step),
             Pause,
             End,
+            Heard(step, session),
+            PauseAfterCanary,
+            PauseStalled,
         ]),
     }
 }

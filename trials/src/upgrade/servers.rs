@@ -114,6 +114,8 @@ impl Servers {
     ) -> Command {
         let mut command = self.program(release);
         command.current_dir(self.folder.path());
+        // Where agents keep their journals.
+        command.env("XDG_STATE_HOME", self.folder.path());
         if let Some(user) = user {
             command
                 .args(["--user", user])

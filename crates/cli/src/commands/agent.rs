@@ -1,32 +1,89 @@
 //! `quorate agent`: carries out steps of operations on a node, by commands that its own file lists.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_agent::Config;
+use anyhow::Context as _;
+use quorate_agent::{AgentError, Config};
+use rustix::fs::Access;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
 
 use crate::args::duration;
-use crate::context::{Context, node_name};
+use crate::context::Context;
 use crate::exit::Failure;
 use crate::input;
+use crate::signals::StopSignals;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AgentArgs {
-    /// Which node it works on, and which commands it may run there.
+    /// Which node it works on, and which commands it may run there. SIGHUP reloads it.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// How long the servers wait for a silent agent before its steps are ordered again.
+    /// How long the agent may be silent. Its running command is stopped before then.
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
     ttl: Duration,
+    /// Check the file and that its programs exist, and exit.
+    #[arg(long)]
+    check_config: bool,
 }
 
 impl AgentArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = read_config(&self.config)?;
-        let node = node_name(&config.node)?;
-        let Err(error) = quorate_agent::serve(&context.client()?, node, config, self.ttl).await;
-        Err(error.into())
+        if self.check_config {
+            return self.check(context, &config);
+        }
+        let mut stops = StopSignals::listen()?;
+        let mut hangups = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
+        let (current, config) = watch::channel(Arc::new(config));
+        let mut code = 0;
+        let stop = async {
+            loop {
+                tokio::select! {
+                    stopped = stops.next() => return code = stopped,
+                    _ = hangups.recv() => match self.reload(&current) {
+                        Ok(()) => eprintln!("reloaded `{}`", self.config.display()),
+                        Err(error) => eprintln!("warning: the old configuration stays: {error:#}"),
+                    },
+                }
+            }
+        };
+        match quorate_agent::serve(&context.client()?, config, self.ttl, stop).await {
+            Ok(()) => Ok(code),
+            Err(AgentError::Refused(error)) => Err(error.into()),
+            Err(error) => Err(error.into()),
+        }
     }
+
+    fn reload(&self, current: &watch::Sender<Arc<Config>>) -> anyhow::Result<()> {
+        let next = read_config(&self.config)?;
+        current.borrow().check_reload(&next)?;
+        current.send_replace(Arc::new(next));
+        Ok(())
+    }
+
+    fn check(&self, context: &Context, config: &Config) -> anyhow::Result<u8> {
+        let path = self.config.display();
+        let missing: BTreeSet<_> = config.programs().filter(|it| !is_program(it)).collect();
+        if missing.is_empty() {
+            return context.say(&format!("`{path}` is valid, for node {}", config.node));
+        }
+        let failure = Failure::usage(format!("`{path}`: cannot run {missing:?}"));
+        let hint = "write each command as separate words, the first of them a program";
+        Err(failure.with_hint(hint).into())
+    }
+}
+
+fn is_program(word: &str) -> bool {
+    let runs = |path: &Path| path.is_file() && rustix::fs::access(path, Access::EXEC_OK).is_ok();
+    if word.contains('/') {
+        return runs(Path::new(word));
+    }
+    let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
+    std::env::split_paths(&path).any(|directory| runs(&directory.join(word)))
 }
 
 fn read_config(path: &Path) -> Result<Config, Failure> {

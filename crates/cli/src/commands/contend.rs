@@ -202,7 +202,13 @@ impl ContendArgs {
                 node_name(&format!("{host}-{}", std::process::id()))?
             }
         };
-        let labels: BTreeMap<String, String> = List::all(&self.label).into_iter().collect();
+        let mut labels: BTreeMap<String, String> = List::all(&self.label).into_iter().collect();
+        if self.name.is_none() {
+            labels.insert(
+                quorate_client::EPHEMERAL_LABEL.to_owned(),
+                "true".to_owned(),
+            );
+        }
         Ok(NodeSpec {
             labels,
             ..NodeSpec::new(name)

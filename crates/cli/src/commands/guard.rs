@@ -10,6 +10,9 @@ use crate::exit::Failure;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct GuardArgs {
+    /// Be the process that keeps the deadlines.
+    #[arg(long)]
+    inner: bool,
     /// Ask COMMAND to stop at this time (`CLOCK_BOOTTIME`, nanoseconds).
     #[arg(long)]
     term_at: u64,
@@ -23,11 +26,12 @@ pub(crate) struct GuardArgs {
 
 impl GuardArgs {
     pub(crate) fn run(&self) -> anyhow::Result<u8> {
-        Ok(guard::run(
-            &self.command,
-            Time(self.term_at),
-            Time(self.kill_at),
-        )?)
+        let run = if self.inner {
+            guard::run_inner
+        } else {
+            guard::run
+        };
+        Ok(run(&self.command, Time(self.term_at), Time(self.kill_at))?)
     }
 }
 

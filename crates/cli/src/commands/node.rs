@@ -202,6 +202,16 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
     let name = node_name(&args.node)?;
     let client = context.client()?;
     let before = find(&client, &name).await?;
+    if before
+        .spec
+        .labels
+        .contains_key(quorate_client::EPHEMERAL_LABEL)
+    {
+        eprintln!(
+            "warning: node `{name}` has another name after a restart, and may lead again then; \
+             give it a `--name`"
+        );
+    }
     if args.careful.dry_run {
         return context.say(&format!(
             "would drain node `{name}`, which leads {} groups",

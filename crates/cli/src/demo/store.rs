@@ -158,7 +158,8 @@ async fn play_faults(stage: &mut Stage, writers: &mut Writers) -> anyhow::Result
 
 async fn play_routine(stage: &mut Stage, writers: &mut Writers) -> anyhow::Result<()> {
     let client = stage.client.clone();
-    let restart = plans::rolling(&client, &[], true, &["restart".to_owned()]).await?;
+    let restart =
+        plans::rolling(&client, &plans::Rolling::default(), &["restart".to_owned()]).await?;
     stage.run(restart).await?;
     stage.settle("all nodes are back", |_| true).await?;
     writers.say("all nodes are restarted, one after the other");

@@ -273,7 +273,7 @@ fn a_stop_counts_though_the_lease_is_confirmed_before_the_guard_hears_of_it() {
     eventually("the second stands", || {
         (cluster.run(&["group", "show", "g"]).out.contains("n2")).then_some(())
     });
-    let guards = children(first.process.id());
+    let guards = children(children(first.process.id())[0]);
     assert_eq!(guards.len(), 1);
     signal(guards[0], Signal::STOP);
     let mut transfer = Process::spawn(&mut cluster.quorate(&["group", "transfer", "g"]));
@@ -290,6 +290,22 @@ fn a_stop_counts_though_the_lease_is_confirmed_before_the_guard_hears_of_it() {
     eventually("COMMAND is stopped", || (!is_alive(child)).then_some(()));
     assert_eq!(transfer.wait(), 0);
     second.wait_leads();
+}
+
+#[test]
+fn command_that_is_frozen_with_its_guard_is_dead_before_another_leads() {
+    let cluster = Cluster::start();
+    let first = Contender::start(&cluster, "n1", &[], "g", NOTING);
+    let (command, _) = first.wait_leads();
+    let outer = children(first.process.id())[0];
+    for id in [first.process.id(), outer, children(outer)[0], command] {
+        signal(id, Signal::STOP);
+    }
+    let second = Contender::start(&cluster, "n2", &[], "g", NOTING);
+    second.wait_leads();
+    let has_survived = is_alive(command);
+    signal(outer, Signal::CONT);
+    assert!(!has_survived);
 }
 
 #[test]

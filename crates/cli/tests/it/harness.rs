@@ -319,6 +319,8 @@ impl Cluster {
         let mut command = quorate();
         command
             .args(["--endpoints", &self.endpoints().join(",")])
+            // Where agents keep their journals.
+            .env("XDG_STATE_HOME", self.directory())
             .args(arguments);
         command
     }

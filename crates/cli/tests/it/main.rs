@@ -6,6 +6,7 @@
 )]
 
 mod access;
+mod agent;
 mod audit;
 mod bench;
 mod commands;
@@ -30,7 +31,7 @@ mod many_groups;
 mod members;
 mod nodes;
 mod op;
-mod op_killed;
+mod op_redis;
 mod proof;
 mod queues;
 mod recover;

@@ -82,7 +82,8 @@ impl Store {
 #[test]
 fn a_rolling_restart_goes_on_whatever_dies_and_never_takes_two_nodes_at_once() {
     let mut store = Store::start(
-        "[commands.restart]\nrun = ['sh', '-c', 'echo begin $QUORATE_NODE >> LOG; sleep 0.5; echo end $QUORATE_NODE >> LOG']\n",
+        "[commands.restart]\nrun = ['sh', '-c', 'echo begin $QUORATE_NODE >> LOG; sleep 0.5; echo end $QUORATE_NODE >> LOG']\n\
+         done = ['sh', '-c', 'grep -q \"end $QUORATE_NODE\" LOG']\n",
     );
     let said = store.cluster.run(&["op", "run", "rolling", "restart"]).ok();
     assert!(said.contains("operation 1 has 3 steps"), "{said}");
@@ -170,10 +171,77 @@ fn what_cannot_run_is_refused_with_a_hint() {
         .cluster
         .run(&["op", "show", "9"])
         .fails(3, "there is no operation 9");
+    let per = store
+        .cluster
+        .run(&["op", "run", "rolling", "--per", "zoen", "restart"]);
+    per.fails(3, "has the label `zoen`");
+    let plan = store.cluster.directory().join("plan.toml");
+    for (step, why) in [
+        (
+            "on.node = 'n9'\nrun = 'restart'",
+            "no agent is known on node n9",
+        ),
+        ("on.node = 'n1'\nrun = 'restrat'", "knows no `restrat`"),
+        (
+            "on.leader = 'store/9'\nrun = 'restart'",
+            "`store/9` does not exist",
+        ),
+    ] {
+        let text = format!("title = 't'\n[[stages]]\nname = 's'\n[[stages.steps]]\n{step}\n");
+        std::fs::write(&plan, text).unwrap();
+        store
+            .cluster
+            .run(&["op", "run", "plan", plan.to_str().unwrap()])
+            .fails(3, why);
+    }
     let config = store.config("n1");
     std::fs::write(&config, "node = 'n1'\n[commands.a]\nrun = 'a b'\n").unwrap();
     let agent = store
         .cluster
         .run(&["agent", "--config", config.to_str().unwrap()]);
     agent.fails(2, "n1.toml");
+}
+
+#[test]
+fn a_node_whose_agent_is_away_is_planned_and_counted_until_it_is_excluded() {
+    let mut store =
+        Store::start("[commands.restart]\nrun = ['sh', '-c', 'echo $QUORATE_NODE >> LOG']\n");
+    store.agents[2].kill();
+    eventually("status tells of the agent", || {
+        (store
+            .cluster
+            .run(&["status"])
+            .out
+            .contains("1 agent is missing"))
+        .then_some(())
+    });
+    let started = store
+        .cluster
+        .run(&["op", "run", "rolling", "--wait-max", "1s", "restart"]);
+    assert!(started.err.contains("unavailable: n3"), "{started:?}");
+    store.reaches(1, "paused");
+    assert_eq!(store.log(), [""; 0]);
+    store.cluster.run(&["op", "exclude", "1", "n3"]).ok();
+    eventually("the others are done", || {
+        // The deadline is so short that a busy machine may miss it.
+        store.cluster.run(&["op", "resume", "1"]);
+        (store.status(1) == "done").then_some(())
+    });
+    let shown = store.cluster.run(&["op", "watch", "1"]).ok();
+    assert!(shown.contains("1 of them skipped"), "{shown}");
+    assert_eq!(store.log(), ["n1", "n2"]);
+
+    store.cluster.run(&["op", "forget", "n3"]).ok();
+    let started = store
+        .cluster
+        .run(&["op", "run", "rolling", "--canary", "1", "restart"]);
+    assert!(started.ok().contains("has 2 steps"));
+    store.reaches(2, "paused");
+    store.cluster.run(&["op", "cancel", "2"]).ok();
+    let watched = store.cluster.run(&["op", "watch", "2"]);
+    assert!(
+        watched.code == 1 && watched.out.contains("is cancelled"),
+        "{watched:?}"
+    );
+    assert_eq!(store.log().len(), 3);
 }

@@ -9,8 +9,9 @@ use quorate_coord::{
 };
 use quorate_types::{
     ClusterTime, ContenderSpec, DataId, DataPosition, FeatureLevel, FencingToken, GroupName,
-    NodeName, OperationNumber, OperationOrder, PollAnswer, ReplicaReport, RequestId, Revision,
-    SessionId, SessionKey, ShardId, ShardKey, ShardOrder, ShardSpec, TenureId, TenureNumber,
+    MaintenanceWindow, NodeHealth, NodeName, OperationNumber, OperationOrder, OperationPacing,
+    PollAnswer, ReplicaReport, RequestId, Revision, SessionId, SessionKey, ShardId, ShardKey,
+    ShardOrder, ShardSpec, StepOutcome, StepReport, TenureId, TenureNumber,
 };
 
 use crate::commands::envelope;
@@ -110,6 +111,54 @@ pub(crate) fn commands() -> Vec<Command> {
             seen: Revision(9),
         }),
         Command::Names(NameCommand::Release { node: node().name }),
+        operation_action(OperationActionKind::Heard(5, session.id)),
+        operation_action(OperationActionKind::PauseAfterCanary),
+        operation_action(OperationActionKind::PauseStalled),
+    ]
+    .into_iter()
+    .chain(operation_commands(session).map(Command::Operations))
+    .collect()
+}
+
+fn operation_commands(session: SessionKey) -> [OperationCommand; 10] {
+    let operation = OperationNumber(1);
+    let mut pacing = OperationPacing::default();
+    (pacing.canary, pacing.delay_ms, pacing.leaders_last) = (2, 30_000, true);
+    pacing.covers = Some("store/".into());
+    pacing.window = Some(MaintenanceWindow {
+        days: 0x1f,
+        opens_minute: 120,
+        minutes: 180,
+    });
+    let offer = |health| OperationCommand::Offer {
+        session,
+        node: node().name,
+        labels: node().labels,
+        commands: ["restart".to_owned()].into(),
+        health,
+    };
+    let end = |outcome: StepOutcome| {
+        let mut report = Box::new(StepReport::from(outcome));
+        (report.stdout, report.stderr) = ("out".into(), "err".into());
+        OperationCommand::EndStep {
+            session,
+            operation,
+            step: 5,
+            attempt: 2,
+            report,
+        }
+    };
+    [
+        OperationCommand::Start(Box::new((level2::plan(), pacing))),
+        OperationCommand::Cancel(operation),
+        OperationCommand::Exclude(operation, node().name),
+        OperationCommand::Forget(node().name),
+        offer(NodeHealth::Unchecked),
+        offer(NodeHealth::Passing),
+        offer(NodeHealth::Failing("refused".into())),
+        end(StepOutcome::Done),
+        end(StepOutcome::Failed("no room".into())),
+        end(StepOutcome::NeedsOperator("interrupted".into())),
     ]
 }
 

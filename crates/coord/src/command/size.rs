@@ -1,6 +1,8 @@
 //! Approximate encoded sizes of commands, for flow control and for the limit on specs.
 
-use quorate_types::{NAME_BYTES_MAX, OperationStep, Payload, StepResult};
+use quorate_types::{NAME_BYTES_MAX, Payload, StepResult};
+
+use crate::operations::command::{offer_bytes, plan_bytes};
 
 use crate::access::AccessChange;
 use crate::access::approvals::Decision;
@@ -146,24 +148,14 @@ impl Command {
                 AccessChange::RecordKeys { prefix, .. } => prefix.len(),
             },
             Command::AskForMembers { what, change, .. } => what.len() + change.len(),
-            Command::StartOperation { plan } => {
-                let words = |step: &OperationStep| -> usize {
-                    let words = step.arguments.iter().map(|word| word.len() + 2);
-                    step.run.len() + words.sum::<usize>() + NAME_BYTES_MAX
-                };
-                plan.title.len() + plan.steps().map(words).sum::<usize>()
-            }
+            Command::StartOperation { plan } => plan_bytes(plan),
             Command::SteerOperation { .. } => 0,
             Command::OfferSteps {
                 node,
                 labels,
                 commands,
                 ..
-            } => {
-                let labels = labels.iter().map(|(name, value)| name.len() + value.len());
-                let commands = commands.iter().map(String::len);
-                node.as_str().len() + labels.sum::<usize>() + commands.sum::<usize>()
-            }
+            } => offer_bytes(node, labels, commands),
             Command::ReportStep { result, .. } => match result {
                 StepResult::Done => 0,
                 StepResult::Failed(said) | StepResult::Running(said) => said.len(),

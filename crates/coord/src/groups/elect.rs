@@ -64,6 +64,8 @@ pub enum Exclusion {
     },
     /// Its copy is not in the shard's replica set.
     NotAMember,
+    /// A step of an operation needs its node to follow in this group.
+    InStep,
 }
 
 /// An eligible contender, with what the election compares.
@@ -166,6 +168,9 @@ impl State {
                 key: key.clone(),
                 value: value.clone(),
             });
+        }
+        if self.is_barred(name, &group.key.name) {
+            return Err(Exclusion::InStep);
         }
         // Without a holder, the poll decides whose copy counts.
         if group.holder().is_some() && self.is_outsider(group.id, name) {

@@ -41,6 +41,7 @@ impl State {
                 return Err(refuse(Message::LacksLabel { key, value }));
             }
             Err(Exclusion::NotAMember) => return Err(refuse(Message::NotAMember)),
+            Err(Exclusion::InStep) => return Err(refuse(Message::InStep)),
             // `admit` has no other reason.
             Err(_) => return Err(refuse(Message::NotContending)),
         }

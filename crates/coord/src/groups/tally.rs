@@ -325,7 +325,8 @@ impl State {
     /// Whether a node has failed as the leader, or is not to lead.
     fn is_unwanted(&self, group: &Group, node: &NodeName) -> bool {
         let pending = group.pending.as_ref();
-        let is_closed = (self.node(node)).is_some_and(|it| it.admission != NodeAdmission::Open);
+        let is_closed = (self.node(node)).is_some_and(|it| it.admission != NodeAdmission::Open)
+            || self.is_barred(node, &group.key.name);
         pending.is_none_or(|it| it.to.as_ref() != Some(node))
             && (is_closed
                 || group.cooldown(node).is_some()

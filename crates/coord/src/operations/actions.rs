@@ -6,16 +6,12 @@
 use std::sync::Arc;
 
 use quorate_text::Message;
-use quorate_types::{
-    FencingToken, GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition,
-    TransferMode,
-};
+use quorate_types::{FencingToken, OperationNumber, SessionId, StepPlace, TransferMode};
 use serde::{Deserialize, Serialize};
 
-use super::budget::DisruptionBudget;
+use super::budget::{DisruptionBudget, Gate};
 use super::{Operation, StepPhase};
 use crate::context::Context;
-use crate::groups::group::Group;
 use crate::state::State;
 
 /// One step of a plan for operations.
@@ -34,7 +30,7 @@ pub struct OperationAction {
 pub enum OperationActionKind {
     /// Takes a waiting step's node, and has it hand over what it must.
     Begin(u32),
-    /// Asks again for the handover of a group that the step's node is not to lead.
+    /// Asks again for the handover that a step needs.
     HandOver(u32),
     /// Gives the order to the agent, once the node has handed over.
     Order(u32),
@@ -44,6 +40,13 @@ pub enum OperationActionKind {
     Pause,
     /// Ends the operation, whose steps are all over.
     End,
+    /// The leader has heard this session of a step's node since the step was reported: its process
+    /// is alive. Like a session's expiry, only the leader can know this.
+    Heard(u32, SessionId),
+    /// Pauses the operation, whose first steps are done.
+    PauseAfterCanary,
+    /// Pauses the operation, whose deadline for progress has passed.
+    PauseStalled,
 }
 
 impl OperationAction {
@@ -53,7 +56,8 @@ impl OperationAction {
 
     /// Taking a node or giving it back visits its groups.
     pub(super) fn effort(&self, state: &State) -> usize {
-        let (OperationActionKind::Begin(at) | OperationActionKind::Finish(at)) = self.kind else {
+        use OperationActionKind::{Begin, Finish, HandOver, Order};
+        let (Begin(at) | HandOver(at) | Order(at) | Finish(at)) = self.kind else {
             return 1;
         };
         let operation = state.operations.operations.get(&self.operation);
@@ -67,22 +71,49 @@ impl OperationAction {
 }
 
 impl Operation {
-    /// The reason to pause, if too many steps have failed or nothing else is left.
-    fn failure(&self) -> Option<Message> {
+    /// The reason to pause, if a step has failed.
+    pub(super) fn failure(&self) -> Option<Message> {
         let failed = self.steps.failed();
         let step = *failed.get_min()?;
-        let is_stuck = failed.len() == self.steps.open().len();
-        (is_stuck || failed.len() > self.plan.limits.failures as usize).then(|| {
-            Message::StepsFailed {
-                step,
-                node: self.steps[step].node.clone(),
-                others: failed.len() - 1,
-            }
+        Some(Message::StepsFailed {
+            step,
+            node: self.steps[step].node.clone(),
+            others: failed.len() - 1,
         })
     }
 
+    /// Whether too many steps have failed, or nothing else is left in their stage.
+    pub(super) fn is_stopped_by_failures(&self) -> bool {
+        let failed = self.steps.failed();
+        let mut left = self.steps.open().range(self.current_stage().0);
+        failed.len() > self.plan.limits.failures as usize
+            || !failed.is_empty() && left.all(|at| failed.contains(at))
+    }
+
     pub(super) fn may_begin_steps(&self) -> bool {
-        self.paused.is_none() && self.failure().is_none()
+        self.paused.is_none() && !self.is_stopped_by_failures()
+    }
+
+    /// The phases of the canaries, unless the operation is past them. A skipped one is replaced.
+    fn canaries(&self) -> Option<Vec<StepPhase>> {
+        let progress = &self.progress;
+        let phases = progress
+            .canaries
+            .iter()
+            .map(|at| self.steps[*at as usize].phase);
+        (progress.pacing.canary > 0 && !progress.is_canary_over && !self.undoes)
+            .then(|| phases.filter(|it| *it != StepPhase::Skipped).collect())
+    }
+
+    /// Whether a step has to wait for the pause after the canaries.
+    pub(super) fn awaits_canary(&self, at: usize) -> bool {
+        !self.progress.canaries.contains(&(at as u32))
+            && (self.canaries()).is_some_and(|it| it.len() >= self.progress.pacing.canary as usize)
+    }
+
+    fn are_canaries_done(&self) -> bool {
+        let done = |all: Vec<StepPhase>| all.iter().filter(|it| **it == StepPhase::Done).count();
+        (self.canaries().map(done)).is_some_and(|done| done >= self.progress.pacing.canary as usize)
     }
 }
 
@@ -100,37 +131,38 @@ impl State {
         else {
             return false;
         };
-        let is = |at: u32, phase| {
-            operation
-                .steps
-                .get(at as usize)
-                .is_some_and(|it| it.phase == phase)
-        };
+        let is =
+            |at: u32, phase| (operation.steps.get(at as usize)).is_some_and(|it| it.phase == phase);
         let is_taken = match action.kind {
             Kind::Begin(at) => {
                 is(at, StepPhase::Waiting) && self.begin_step(cx, number, at as usize)
             }
             Kind::HandOver(at) => {
-                is(at, StepPhase::Clearing) && {
-                    let group = self
-                        .stalled_handover(operation, at as usize)
-                        .map(|it| it.key.name.clone());
-                    group.is_some_and(|it| {
-                        self.transfer(cx, &it, None, TransferMode::Handover).is_ok()
-                    })
+                // Asking again is no progress: the deadline runs on.
+                let is_taken =
+                    is(at, StepPhase::Clearing) && self.ask_again(cx, number, at as usize);
+                if is_taken {
+                    self.touch_operations(cx);
                 }
+                return is_taken;
             }
-            Kind::Order(at) => is(at, StepPhase::Clearing) && self.order_step(number, at as usize),
+            Kind::Order(at) => {
+                is(at, StepPhase::Clearing) && self.order_step(cx, number, at as usize)
+            }
+            Kind::Heard(at, session) => {
+                let is_taken = is(at, StepPhase::Returning)
+                    && operation.steps[at as usize].record.old_session == Some(session);
+                if is_taken {
+                    self.step_mut(number, at as usize).record.old_session = None;
+                }
+                is_taken
+            }
             Kind::Finish(at) => {
                 is(at, StepPhase::Returning) && self.finish_step(cx, number, at as usize)
             }
-            Kind::Pause => match operation.failure().filter(|_| operation.paused.is_none()) {
-                Some(why) => {
-                    self.pause_operation(cx, number, why);
-                    true
-                }
-                None => false,
-            },
+            Kind::Pause | Kind::PauseAfterCanary | Kind::PauseStalled => {
+                self.pause_for(cx, number, action.kind)
+            }
             Kind::End if operation.steps.open().is_empty() => {
                 self.end_operation(cx, number);
                 true
@@ -138,137 +170,193 @@ impl State {
             Kind::End => false,
         };
         if is_taken {
-            self.touch_operations(cx);
+            self.note_advance(cx, number);
         }
         is_taken
     }
 
+    fn pause_for(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+        kind: OperationActionKind,
+    ) -> bool {
+        let operation = &self.operations.operations[&number];
+        let (progress, pacing) = (&operation.progress, &operation.progress.pacing);
+        let why = match kind {
+            OperationActionKind::PauseAfterCanary => {
+                (operation.are_canaries_done()).then_some(Message::CanaryDone {
+                    steps: pacing.canary,
+                })
+            }
+            OperationActionKind::PauseStalled => (self.cluster_time.ms_since(progress.advanced_at)
+                >= pacing.wait_max_ms)
+                .then_some(Message::NoProgress {
+                    ms: pacing.wait_max_ms,
+                }),
+            _ => operation.failure(),
+        };
+        let Some(why) = why.filter(|_| operation.paused.is_none()) else {
+            return false;
+        };
+        if kind == OperationActionKind::PauseAfterCanary {
+            let operation = self.operation_mut(number).expect("it is under way");
+            operation.progress.is_canary_over = true;
+        }
+        self.pause_operation(cx, number, why);
+        true
+    }
+
     fn begin_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
         let operation = Arc::clone(&self.operations.operations[&number]);
-        if !operation.may_begin_steps() || !operation.current_stage().0.contains(&at) {
+        if !operation.may_begin_steps()
+            || !operation.current_stage().0.contains(&at)
+            || operation.awaits_canary(at)
+        {
             return false;
         }
         let planned = operation.planned_at(at);
-        let Ok(node) = DisruptionBudget::new(self, &operation)
+        let Ok(node) = DisruptionBudget::new(self, number, Gate::Begin)
             .admit(planned)
             .cloned()
         else {
             return false;
         };
-        let condition = if operation.undoes {
-            &StepCondition::Nothing
-        } else {
-            &planned.after
-        };
-        let live = self
-            .node(&node)
-            .filter(|it| it.session.is_some())
-            .map(|it| it.admission);
-        let drains = *condition == StepCondition::Drained && live == Some(NodeAdmission::Open);
+        if operation.steps[at]
+            .node
+            .as_ref()
+            .is_some_and(|it| *it != node)
+        {
+            // The step moves to another leader, whose agent knows nothing of it.
+            self.give_back(cx, number, at);
+            let record = &mut self.step_mut(number, at).record;
+            (record.first_token, record.interruptions) = (FencingToken::ZERO, 0);
+        }
+        if operation.canaries().is_some() {
+            let operation = self.operation_mut(number).expect("it is under way");
+            operation.progress.canaries.insert(at as u32);
+        }
         let label = self.limit_label(&operation.plan, &node).cloned();
-        {
-            let mut step = self.step_mut(number, at);
-            step.phase = StepPhase::Clearing;
-            step.node = Some(node.clone());
-            step.label = label;
-            step.returns |= live.is_some();
-            step.drained |= drains;
+        let wall = self.estimated_wall();
+        let mut step = self.step_mut(number, at);
+        step.phase = StepPhase::Clearing;
+        (step.node, step.label) = (Some(node.clone()), label);
+        step.record.began = step.record.began.or(wall);
+        drop(step);
+        self.take_leadership(cx, number, at, &node);
+        if self.has_handed_over(&planned.after, &node) {
+            self.give_order(number, at);
         }
-        if drains {
-            self.admit_node(cx, &node, NodeAdmission::Draining)
-                .expect("a live node can be drained");
-        }
-        if let StepCondition::Follows(group) = condition
-            && self.held_by(group, &node).is_some()
-        {
-            // A group that cannot move keeps the step waiting.
-            let _ = self.transfer(cx, group, None, TransferMode::Handover);
-        }
-        self.order_step(number, at);
         true
     }
 
-    fn held_by(&self, group: &GroupName, node: &NodeName) -> Option<&Group> {
-        let group = self.group(group)?;
-        (group.tenure.as_ref()?.node.as_ref() == Some(node)).then_some(group)
-    }
-
-    /// The group that a clearing step waits for, if no handover of it is pending: the holder
-    /// declined, or was elected again before the step was ordered.
-    pub(super) fn stalled_handover(&self, operation: &Operation, at: usize) -> Option<&Group> {
-        let StepCondition::Follows(group) = &operation.planned_at(at).after else {
-            return None;
-        };
-        let group = self.held_by(group, operation.steps[at].node.as_ref()?)?;
-        (operation.paused.is_none() && group.phase == Phase::Active && group.pending.is_none())
-            .then_some(group)
-    }
-
-    fn order_step(&mut self, number: OperationNumber, at: usize) -> bool {
+    fn ask_again(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
         let operation = &self.operations.operations[&number];
-        let (planned, undoes) = (operation.planned_at(at), operation.undoes);
+        if let Some(node) = operation.steps[at].node.clone()
+            && operation.paused.is_none()
+            && self.lacks_drain(operation, at)
+        {
+            self.take_leadership(cx, number, at, &node);
+            return true;
+        }
+        let group = self
+            .stalled_handover(operation, at)
+            .map(|it| it.key.name.clone());
+        group.is_some_and(|it| self.transfer(cx, &it, None, TransferMode::Handover).is_ok())
+    }
+
+    fn order_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
+        let operation = &self.operations.operations[&number];
+        let planned = operation.planned_at(at);
         let Some(node) = &operation.steps[at].node else {
             return false;
         };
-        let has_handed_over = match &planned.after {
-            StepCondition::Nothing => true,
-            StepCondition::Drained => self.node(node).is_none_or(|it| it.load.tenures == 0),
-            StepCondition::Follows(group) => self.held_by(group, node).is_none(),
-        };
-        if !has_handed_over && !undoes {
+        if !self.has_handed_over(&planned.after, node) || self.lacks_drain(operation, at) {
             return false;
         }
-        let is_in_place = self.node_of_step(planned).ok() == Some(node);
-        let session = self
-            .trusted_agent(node)
-            .filter(|_| is_in_place)
-            .map(|it| it.session);
+        if DisruptionBudget::new(self, number, Gate::Order)
+            .admit(planned)
+            .ok()
+            == Some(node)
+        {
+            self.give_order(number, at);
+            return true;
+        }
+        // A node that waits for the budget is more useful if it may lead.
+        let mut step = self.step_mut(number, at);
+        step.phase = StepPhase::Waiting;
+        let is_untouched = !step.record.is_unsettled;
+        drop(step);
+        if is_untouched {
+            self.give_back(cx, number, at);
+        }
+        true
+    }
+
+    /// Orders a step that the budget has just admitted.
+    fn give_order(&mut self, number: OperationNumber, at: usize) {
+        let operation = &self.operations.operations[&number];
+        let node = operation.steps[at].node.as_ref().expect("it has begun");
+        let agent = self.trusted_agent(node).expect("it was admitted").session;
+        let (planned, undoes) = (operation.planned_at(at), operation.undoes);
+        let is_on_node = matches!(planned.on, StepPlace::Node(_));
+        let session = self.session_of(node);
         let token = FencingToken(self.revision_next().0);
         let mut step = self.step_mut(number, at);
-        step.attempt += u32::from(session.is_some());
-        step.phase = session.map_or(StepPhase::Waiting, |session| StepPhase::Ordered {
-            session,
+        step.attempt += 1;
+        step.phase = StepPhase::Ordered {
+            session: agent,
             token,
             undoes,
-        });
-        true
+        };
+        step.returns |= is_on_node && session.is_some();
+        let record = &mut step.record;
+        (record.is_unsettled, record.had_failed) = (is_on_node, false);
+        if record.first_token == FencingToken::ZERO {
+            record.first_token = token;
+        }
+    }
+
+    /// Whether the node of a step that was reported as done serves again.
+    fn is_back(&self, operation: &Operation, at: usize) -> bool {
+        let step = &operation.steps[at];
+        let Some(node) = step.node.as_ref().filter(|_| step.record.is_unsettled) else {
+            return true;
+        };
+        let has_session = match self.session_of(node) {
+            Some(session) => step.record.old_session != Some(session),
+            None => !step.returns,
+        };
+        has_session && self.outage_of(node).is_none()
     }
 
     fn finish_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
-        let step = &self.operations.operations[&number].steps[at];
-        let session = step.node.as_ref().and_then(|it| self.node(it)?.session);
-        if step.returns && session.is_none() {
+        if !self.is_back(&self.operations.operations[&number], at) {
             return false;
         }
-        if let Some(node) = step.node.clone().filter(|_| step.drained) {
-            self.reopen(cx, &node);
-        }
-        let mut step = self.step_mut(number, at);
-        (step.phase, step.drained) = (StepPhase::Done, false);
+        let now = self.cluster_time;
+        let operation = self.operation_mut(number).expect("it is under way");
+        operation.progress.finished_at = Some(now);
+        let phase = if operation.undoes {
+            StepPhase::Undone
+        } else {
+            StepPhase::Done
+        };
+        self.close_step(cx, number, at, phase);
         true
     }
 
-    /// Takes orders back from agents whose session ended, or whose node stopped leading the step's
-    /// group. This cannot wait for the scheduler: a deposed leader's report must not count.
-    pub(crate) fn revoke_stale_orders(&mut self, cx: &mut Context<'_>) {
-        if !std::mem::take(&mut cx.drives) && cx.moved.is_empty() {
-            return;
-        }
-        let mut stale = Vec::new();
-        for (number, operation) in self.running_operations() {
-            for (at, step) in operation.steps.under_way() {
-                // A revoked agent may work until its session is over.
-                if let StepPhase::Ordered { session, .. } = step.phase
-                    && (self.session(session).is_none()
-                        || self.node_of_step(operation.planned_at(at)).ok() != step.node.as_ref())
-                {
-                    stale.push((number, at));
-                }
-            }
-        }
-        for (number, at) in stale {
-            self.step_mut(number, at).phase = StepPhase::Waiting;
-            self.touch_operations(cx);
-        }
+    /// Ends a step, and its claim to its node.
+    pub(super) fn close_step(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+        at: usize,
+        phase: StepPhase,
+    ) {
+        let mut step = self.step_mut(number, at);
+        (step.phase, step.record.is_unsettled) = (phase, false);
+        drop(step);
+        self.give_back(cx, number, at);
     }
 }

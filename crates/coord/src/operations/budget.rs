@@ -1,13 +1,20 @@
-//! Whether a step may begin. Apply, the scheduler and `op show` all ask here.
+//! Whether a step may take its node down. Apply, the scheduler and `op show` all ask here.
+//!
+//! The budget counts unavailable nodes, whatever made them so (docs/operations.md#the-budget).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{
-    GroupName, NodeName, OperationNumber, OperationStep, Phase, StepCondition, StepPlace,
+    GroupName, NodeHealth, NodeName, OperationNumber, OperationStep, Phase, StepCondition,
+    StepPlace,
 };
 
-use super::{Agent, Operation, StepPhase};
+use super::agents::Outage;
+use super::{Operation, StepPhase};
 use crate::state::State;
+
+/// Nodes with the same value of this label count against each other's operations.
+const SERVICE_LABEL: &str = "service";
 
 /// Why a step cannot begin. Never stored.
 #[derive(Clone, Copy, Debug)]
@@ -16,10 +23,12 @@ pub(super) enum Obstacle<'a> {
     NoAgent(&'a NodeName),
     UnknownCommand(&'a NodeName, &'a str),
     NodeBusy(&'a NodeName, OperationNumber),
-    /// As many nodes as allowed are busy or away.
-    Exhausted,
+    /// As many other nodes as allowed are unavailable.
+    Exhausted(&'a NodeName),
     /// The same, among the nodes with this label and value.
     LabelExhausted(&'a str, Option<&'a str>),
+    /// This operation runs a step, and its limits would be exceeded.
+    OtherBudget(OperationNumber),
     /// Without the node, too few others could lead a group.
     Strands {
         group: &'a GroupName,
@@ -28,63 +37,173 @@ pub(super) enum Obstacle<'a> {
     },
 }
 
-/// The nodes that one operation may still take, in one version of the state.
-pub(super) struct DisruptionBudget<'a> {
-    state: &'a State,
-    operation: &'a Operation,
-    /// Nodes on which a step of any operation is under way.
-    busy: BTreeMap<&'a NodeName, OperationNumber>,
-    /// Nodes that count towards the limits: busy with this operation, or without their agent.
-    pub(super) taken: BTreeSet<&'a NodeName>,
-    taken_by_label: BTreeMap<Option<&'a String>, u32>,
-    /// Results of [`strands`], which visits all groups of a node. The borrowed state cannot change.
-    stranded: BTreeMap<&'a NodeName, Option<Obstacle<'a>>>,
+/// Why a node counts against a budget.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Unavailable<'a> {
+    /// A step of this operation is under way there.
+    Busy(OperationNumber),
+    /// A step of this operation has failed or was interrupted there.
+    Unsettled(OperationNumber),
+    Down(Outage<'a>),
 }
 
-impl<'a> DisruptionBudget<'a> {
-    pub(super) fn new(state: &'a State, operation: &'a Operation) -> Self {
-        let mut busy = BTreeMap::new();
-        for (number, other) in state.running_operations() {
-            busy.extend(
-                other
-                    .steps
-                    .under_way()
-                    .filter_map(|(_, step)| Some((step.node.as_ref()?, number))),
-            );
-        }
-        let away = operation
-            .by_node
-            .iter()
-            .filter(|(node, _)| !state.operations.agents.contains_key(*node));
-        let away = away.filter_map(|(node, steps)| {
-            let mut steps = steps.iter().map(|at| &operation.steps[*at]);
-            Some((node, steps.find(|it| it.phase != StepPhase::Skipped)?))
-        });
-        let own = operation
-            .steps
-            .under_way()
-            .filter_map(|(_, step)| Some((step.node.as_ref()?, step)));
-        let (mut taken, mut taken_by_label) = (BTreeSet::new(), BTreeMap::new());
-        for (node, step) in own.chain(away) {
-            if taken.insert(node) {
-                let value = state
-                    .limit_label(&operation.plan, node)
-                    .or(step.label.as_ref());
-                *taken_by_label.entry(value).or_default() += 1;
+/// The moment at which the budget is checked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Gate {
+    Begin,
+    /// After the handover, during which other nodes may have failed. Nodes that only hand over do
+    /// not count, or two of them could wait for each other.
+    Order,
+}
+
+/// What steps do to nodes, in all operations.
+#[derive(Default)]
+struct Claims<'a> {
+    /// Nodes on which a step is under way.
+    busy: BTreeMap<&'a NodeName, OperationNumber>,
+    unsettled: BTreeMap<&'a NodeName, OperationNumber>,
+    /// Nodes that a step may have taken down. Their sessions may be dead.
+    disrupted: BTreeSet<&'a NodeName>,
+    /// Operations whose agents may take a node down at any moment.
+    commanding: BTreeSet<OperationNumber>,
+}
+
+impl<'a> Claims<'a> {
+    fn new(state: &'a State, gate: Gate) -> Self {
+        let mut claims = Self::default();
+        for (number, operation) in state.running_operations() {
+            for (at, step) in operation
+                .steps
+                .under_way()
+                .chain(operation.steps.unsettled())
+            {
+                let Some(node) = &step.node else { continue };
+                let has_failed = step.phase == StepPhase::Failed || step.record.had_failed;
+                if step.is_under_way() && (gate == Gate::Begin || step.phase != StepPhase::Clearing)
+                {
+                    claims.busy.insert(node, number);
+                } else if step.record.is_unsettled && !(has_failed && state.passes_health(node)) {
+                    claims.unsettled.insert(node, number);
+                } else {
+                    continue;
+                }
+                if may_restart(operation.planned_at(at)) {
+                    claims.disrupted.insert(node);
+                    let is_ordered = matches!(step.phase, StepPhase::Ordered { .. });
+                    claims.commanding.extend(is_ordered.then_some(number));
+                }
             }
         }
+        claims
+    }
+}
+
+/// The nodes that one operation counts, and those of them that are unavailable.
+struct Account<'a> {
+    state: &'a State,
+    operation: &'a Operation,
+    counted: BTreeSet<&'a NodeName>,
+    unavailable: BTreeMap<&'a NodeName, Unavailable<'a>>,
+}
+
+impl<'a> Account<'a> {
+    fn new(state: &'a State, number: OperationNumber, claims: &Claims<'a>) -> Self {
+        let operation = state.operations.operations[&number].as_ref();
+        let own = claims
+            .busy
+            .iter()
+            .filter(|(_, by)| **by == number)
+            .map(|(node, _)| *node);
+        let counted: BTreeSet<_> = own
+            .chain(operation.by_node.keys())
+            .chain(state.service_of(operation))
+            .collect();
+        let unavailable = counted.iter().filter_map(|&node| {
+            let why = match (claims.busy.get(node), claims.unsettled.get(node)) {
+                (Some(by), _) => Unavailable::Busy(*by),
+                _ if operation.progress.excluded.contains(node) => return None,
+                (_, Some(by)) => Unavailable::Unsettled(*by),
+                _ => Unavailable::Down(state.outage_of(node)?),
+            };
+            Some((node, why))
+        });
         Self {
             state,
             operation,
-            busy,
-            taken,
-            taken_by_label,
+            unavailable: unavailable.collect(),
+            counted,
+        }
+    }
+
+    fn allow(&self, node: &'a NodeName) -> Result<(), Obstacle<'a>> {
+        let limits = &self.operation.plan.limits;
+        // The node counts once, also if it is down already: it may have recovered unnoticed.
+        let others = self.unavailable.len() - usize::from(self.unavailable.contains_key(node));
+        if others >= limits.at_once as usize {
+            return Err(Obstacle::Exhausted(node));
+        }
+        if let Some((label, most)) = &limits.per_label {
+            let value = self.label_of(node, label);
+            let alike = self
+                .unavailable
+                .keys()
+                .filter(|it| **it != node && self.label_of(it, label) == value);
+            if alike.count() >= *most as usize {
+                return Err(Obstacle::LabelExhausted(label, value.map(String::as_str)));
+            }
+        }
+        Ok(())
+    }
+
+    fn label_of(&self, node: &NodeName, label: &str) -> Option<&'a String> {
+        match self.state.operations.known_agents.get(node) {
+            Some(known) => known.labels.get(label),
+            // The agent left at level 2, or was forgotten.
+            None => self.operation.steps[*self.operation.by_node.get(node)?.first()?]
+                .label
+                .as_ref(),
+        }
+    }
+}
+
+/// The nodes that one operation may still take, in one version of the state.
+pub(super) struct DisruptionBudget<'a> {
+    state: &'a State,
+    claims: Claims<'a>,
+    own: Account<'a>,
+    /// A running command was ordered within its operation's budget, which must still hold when it
+    /// takes its node down.
+    others: Vec<(OperationNumber, Account<'a>)>,
+    /// Results of `strands`, which visits all groups of a node. The borrowed state cannot change.
+    stranded: BTreeMap<(&'a NodeName, bool), Option<Obstacle<'a>>>,
+}
+
+impl<'a> DisruptionBudget<'a> {
+    pub(super) fn new(state: &'a State, number: OperationNumber, gate: Gate) -> Self {
+        let claims = Claims::new(state, gate);
+        let others = claims.commanding.iter().filter(|it| **it != number);
+        Self {
+            state,
+            own: Account::new(state, number, &claims),
+            others: others
+                .map(|it| (*it, Account::new(state, *it, &claims)))
+                .collect(),
+            claims,
             stranded: BTreeMap::new(),
         }
     }
 
-    pub(super) fn is_exhausted(&self) -> bool {
-        self.taken.len() >= self.operation.plan.limits.at_once as usize
+    pub(super) fn unavailable(&self) -> &BTreeMap<&'a NodeName, Unavailable<'a>> {
+        &self.own.unavailable
+    }
+
+    /// Whether steps under way use all of it.
+    pub(super) fn is_spent(&self) -> bool {
+        let busy = self
+            .unavailable()
+            .values()
+            .filter(|it| matches!(it, Unavailable::Busy(_)));
+        busy.count() >= self.own.operation.plan.limits.at_once as usize
     }
 
     /// The node on which a step may begin, or why it may not.
@@ -92,55 +211,67 @@ impl<'a> DisruptionBudget<'a> {
         &mut self,
         planned: &'a OperationStep,
     ) -> Result<&'a NodeName, Obstacle<'a>> {
-        let (state, plan) = (self.state, &self.operation.plan);
+        let (state, limits) = (self.state, &self.own.operation.plan.limits);
         let node = state.node_of_step(planned)?;
         let agent = state.trusted_agent(node).ok_or(Obstacle::NoAgent(node))?;
         if !agent.commands.contains(&planned.run) {
             return Err(Obstacle::UnknownCommand(node, &planned.run));
         }
-        if let Some(other) = self.busy.get(node) {
+        if let Some(other) = self.claims.busy.get(node) {
             return Err(Obstacle::NodeBusy(node, *other));
         }
-        if self.is_exhausted() {
-            return Err(Obstacle::Exhausted);
+        self.own.allow(node)?;
+        let mut others = self
+            .others
+            .iter()
+            .filter(|(_, it)| it.counted.contains(node));
+        if let Some((other, _)) = others.find(|(_, it)| it.allow(node).is_err()) {
+            return Err(Obstacle::OtherBudget(*other));
         }
-        if let Some((label, most)) = &plan.limits.per_label {
-            let recorded = || {
-                self.operation.steps[*self.operation.by_node.get(node)?.first()?]
-                    .label
-                    .as_ref()
-            };
-            let value = agent.labels.get(label).or_else(recorded);
-            if self
-                .taken_by_label
-                .get(&value)
-                .is_some_and(|count| count >= most)
-            {
-                return Err(Obstacle::LabelExhausted(label, value.map(String::as_str)));
-            }
-        }
-        if planned.after == StepCondition::Nothing
-            || self.operation.undoes
-            || plan.limits.may_strand
-        {
+        let stays_in_office =
+            matches!(planned.on, StepPlace::Leader(_)) && planned.after == StepCondition::Nothing;
+        if limits.may_strand || stays_in_office {
             return Ok(node);
         }
+        let disrupted = &self.claims.disrupted;
+        let hands_over = planned.after != StepCondition::Nothing;
         let stranded = self
             .stranded
-            .entry(node)
-            .or_insert_with(|| strands(state, node));
+            .entry((node, hands_over))
+            .or_insert_with(|| strands(state, node, hands_over, disrupted));
         stranded.map_or(Ok(node), Err)
     }
 }
 
-fn strands<'a>(state: &'a State, node: &NodeName) -> Option<Obstacle<'a>> {
-    let session = state.node(node)?.session?;
+/// Whether a step may restart its node's process. Steps that depend on the node's role in a group
+/// are work inside that process.
+pub(super) fn may_restart(planned: &OperationStep) -> bool {
+    matches!(planned.on, StepPlace::Node(_)) && !matches!(planned.after, StepCondition::Follows(_))
+}
+
+fn strands<'a>(
+    state: &'a State,
+    node: &NodeName,
+    hands_over: bool,
+    disrupted: &BTreeSet<&NodeName>,
+) -> Option<Obstacle<'a>> {
+    let session = state.session_of(node)?;
+    let is_up = |name: &NodeName| {
+        !disrupted.contains(name) && !matches!(state.outage_of(name), Some(Outage::Unhealthy(_)))
+    };
     state.groups_contended(session).find_map(|group| {
+        // Without a handover, the only copy of something may be restarted in place.
+        let shard = state.shard(&group.key.name);
+        if !hands_over && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
+            return None;
+        }
         let needed = state.others_needed(&group.key.name);
-        let able = group
-            .contenders
-            .iter()
-            .filter(|(id, it)| **id != session && state.admit(group, **id, it).is_ok());
+        let able = group.contenders.iter().filter(|(id, it)| {
+            **id != session
+                && state
+                    .admit(group, **id, it)
+                    .is_ok_and(|other| is_up(&other.spec.name))
+        });
         let able = able.take(needed).count();
         (able < needed).then_some(Obstacle::Strands {
             group: &group.key.name,
@@ -166,9 +297,26 @@ impl State {
         }
     }
 
-    /// A node's agent, unless its session is revoked.
-    pub(super) fn trusted_agent(&self, node: &NodeName) -> Option<&Agent> {
-        let agent = self.operations.agents.get(node)?;
-        (!self.session(agent.session)?.revoked).then_some(agent)
+    fn passes_health(&self, node: &NodeName) -> bool {
+        (self.operations.known_agents.get(node)).is_some_and(|it| it.health == NodeHealth::Passing)
+    }
+
+    /// All nodes of the services that an operation's nodes belong to.
+    fn service_of<'a>(&'a self, operation: &'a Operation) -> impl Iterator<Item = &'a NodeName> {
+        let known = &self.operations.known_agents;
+        let services = operation
+            .by_node
+            .keys()
+            .filter_map(|node| known.get(node)?.labels.get(SERVICE_LABEL));
+        let services: BTreeSet<_> = services.collect();
+        let all = known
+            .iter()
+            .take(if services.is_empty() { 0 } else { known.len() });
+        all.filter(move |(_, it)| {
+            it.labels
+                .get(SERVICE_LABEL)
+                .is_some_and(|it| services.contains(it))
+        })
+        .map(|(node, _)| node)
     }
 }

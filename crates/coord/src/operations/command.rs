@@ -1,8 +1,13 @@
 //! Commands about operations from feature level 3 on, with all that the rest of the crate asks of them.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use quorate_record::Subject;
 use quorate_text::Message;
-use quorate_types::FeatureLevel;
+use quorate_types::{
+    Action, FeatureLevel, NAME_BYTES_MAX, NodeHealth, NodeName, OperationNumber, OperationPacing,
+    OperationPlan, OperationStep, SessionKey, StepOutcome, StepPlace, StepReport,
+};
 use serde::{Deserialize, Serialize};
 
 use super::actions::OperationAction;
@@ -19,40 +24,157 @@ use crate::state::State;
 pub enum OperationCommand {
     /// Actions of the leader's planner. Those that no longer fit are skipped.
     Planned(Vec<OperationAction>),
+    /// Starts an operation with pacing.
+    Start(Box<(OperationPlan, OperationPacing)>),
+    /// Ends an operation without undoing it.
+    Cancel(OperationNumber),
+    /// Leaves a node out of an operation, and out of its budget.
+    Exclude(OperationNumber, NodeName),
+    /// Forgets an agent that is gone, or that its node had a session.
+    Forget(NodeName),
+    /// Offers to run steps on a node, with the node's health.
+    Offer {
+        /// The agent's session.
+        session: SessionKey,
+        /// The node.
+        node: NodeName,
+        /// Its labels.
+        labels: BTreeMap<String, String>,
+        /// The names of the agent's commands.
+        commands: BTreeSet<String>,
+        /// The result of its health command.
+        health: NodeHealth,
+    },
+    /// Reports how an order ended.
+    EndStep {
+        /// The agent's session.
+        session: SessionKey,
+        /// The operation.
+        operation: OperationNumber,
+        /// The step's position.
+        step: u32,
+        /// The order.
+        attempt: u32,
+        /// How it ended.
+        report: Box<StepReport>,
+    },
+}
+
+/// The nodes and groups that a plan names, for the audit log.
+pub(crate) fn subjects_of(plan: &OperationPlan) -> Vec<Subject> {
+    let on: BTreeSet<_> = plan.steps().map(|step| &step.on).collect();
+    let on = on.into_iter().map(|place| match place {
+        StepPlace::Node(node) => Subject::Node(node.clone()),
+        StepPlace::Leader(group) => Subject::Group(group.clone()),
+    });
+    on.collect()
+}
+
+pub(crate) fn plan_bytes(plan: &OperationPlan) -> usize {
+    let words = |step: &OperationStep| -> usize {
+        let words = step.arguments.iter().map(|word| word.len() + 2);
+        step.run.len() + words.sum::<usize>() + NAME_BYTES_MAX
+    };
+    plan.title.len() + plan.steps().map(words).sum::<usize>()
+}
+
+pub(crate) fn offer_bytes(
+    node: &NodeName,
+    labels: &BTreeMap<String, String>,
+    commands: &BTreeSet<String>,
+) -> usize {
+    let labels = labels.iter().map(|(name, value)| name.len() + value.len());
+    node.as_str().len() + labels.sum::<usize>() + commands.iter().map(String::len).sum::<usize>()
 }
 
 impl Subcommand for OperationCommand {
     fn feature_level(&self) -> FeatureLevel {
         match self {
-            Self::Planned(_) => FEATURE_LEVEL_OF_PLANNERS,
+            Self::Planned(_)
+            | Self::Start(_)
+            | Self::Cancel(_)
+            | Self::Exclude(..)
+            | Self::Forget(_)
+            | Self::Offer { .. }
+            | Self::EndStep { .. } => FEATURE_LEVEL_OF_PLANNERS,
         }
     }
 
     fn needs(&self) -> Needs<'_> {
         match self {
             Self::Planned(_) => Needs::Nothing,
+            Self::Start(_) | Self::Cancel(_) | Self::Exclude(..) | Self::Forget(_) => {
+                Needs::Right(Action::Operate, "")
+            }
+            Self::Offer { session, .. } | Self::EndStep { session, .. } => Needs::Session(*session),
         }
     }
 
     fn audit(&self) -> Option<(Message, Vec<Subject>)> {
+        let about = |node: &NodeName| vec![Subject::Node(node.clone())];
         match self {
-            Self::Planned(_) => None,
+            Self::Planned(_) | Self::Offer { .. } | Self::EndStep { .. } => None,
+            Self::Start(start) => {
+                let (title, steps) = (start.0.title.clone(), start.0.steps().count());
+                Some((
+                    Message::StartOperation { title, steps },
+                    subjects_of(&start.0),
+                ))
+            }
+            &Self::Cancel(operation) => Some((Message::CancelOperation { operation }, Vec::new())),
+            Self::Exclude(operation, node) => {
+                let what = Message::ExcludeNode {
+                    operation: *operation,
+                    node: node.clone(),
+                };
+                Some((what, about(node)))
+            }
+            Self::Forget(node) => Some((Message::ForgetAgent { node: node.clone() }, about(node))),
         }
     }
 
     fn size_bytes(&self) -> usize {
         match self {
             Self::Planned(actions) => actions.iter().map(OperationAction::size_bytes).sum(),
+            Self::Start(start) => {
+                plan_bytes(&start.0) + start.1.covers.as_ref().map_or(0, String::len)
+            }
+            Self::Cancel(_) => 0,
+            Self::Exclude(_, node) | Self::Forget(node) => node.as_str().len(),
+            Self::Offer {
+                node,
+                labels,
+                commands,
+                health,
+                ..
+            } => {
+                offer_bytes(node, labels, commands)
+                    + match health {
+                        NodeHealth::Failing(problem) => problem.len(),
+                        NodeHealth::Unchecked | NodeHealth::Passing => 0,
+                    }
+            }
+            Self::EndStep { report, .. } => {
+                report.stdout.len()
+                    + report.stderr.len()
+                    + match &report.outcome {
+                        StepOutcome::Done => 0,
+                        StepOutcome::Failed(why) | StepOutcome::NeedsOperator(why) => why.len(),
+                    }
+            }
         }
     }
 
     fn effort(&self, state: &State) -> usize {
         match self {
             Self::Planned(actions) => actions.iter().map(|it| it.effort(state)).sum(),
+            Self::Start(start) => start.0.steps().count(),
+            Self::Cancel(number) | Self::Exclude(number, _) => state.steering_effort(*number),
+            Self::Forget(_) | Self::Offer { .. } | Self::EndStep { .. } => 1,
         }
     }
 
-    fn apply(&self, state: &mut State, cx: &mut Context<'_>, _: &Envelope) -> Outcome {
+    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
         match self {
             Self::Planned(actions) => {
                 let taken = actions
@@ -60,6 +182,36 @@ impl Subcommand for OperationCommand {
                     .filter(|it| state.apply_operation_action(cx, it));
                 actions_taken(taken.count())
             }
+            Self::Start(start) => state.start_operation(cx, envelope, &start.0, &start.1),
+            Self::Cancel(number) => state.cancel_operation(cx, *number),
+            Self::Exclude(number, node) => state.exclude_node(cx, *number, node),
+            Self::Forget(node) => state.forget_agent(cx, node),
+            Self::Offer {
+                session,
+                node,
+                labels,
+                commands,
+                health,
+            } => state.offer_steps(
+                cx,
+                &envelope.principal,
+                (*session, node),
+                (labels, commands),
+                health,
+            ),
+            Self::EndStep {
+                session,
+                operation,
+                step,
+                attempt,
+                report,
+            } => state.end_step(
+                cx,
+                envelope,
+                *session,
+                (*operation, *step, *attempt),
+                report,
+            ),
         }
     }
 }

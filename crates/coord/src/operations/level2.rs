@@ -4,14 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_text::Message;
+use quorate_text::{Message, Quantity};
 use quorate_types::{
-    NodeAdmission, NodeName, OperationNumber, OperationStep, Phase, StepCondition, StepPlace,
-    TransferMode,
+    NodeAdmission, NodeName, OperationNumber, OperationOrder, OperationStep, Phase, Principal,
+    StepCondition, StepPlace, TransferMode,
 };
 
+use crate::command::validate;
 use crate::context::Context;
 use crate::operations::{Operation, Step, StepPhase};
+use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
 /// How often a step may change by one entry.
@@ -320,5 +322,84 @@ impl State {
                 }
             }
         }
+    }
+}
+
+impl State {
+    pub(super) fn steer_at_level2(
+        &mut self,
+        cx: &mut Context<'_>,
+        by: &Principal,
+        number: OperationNumber,
+        order: OperationOrder,
+    ) -> Outcome {
+        let mut cleared = Vec::new();
+        let paused = self.text(Message::PausedBy { user: by.clone() });
+        let operation = self.operation_mut(number)?;
+        match order {
+            OperationOrder::Pause => operation.paused = Some(paused),
+            OperationOrder::Resume => operation.paused = None,
+            OperationOrder::Retry => {
+                operation.paused = None;
+                operation.steps.edit_all(|step| {
+                    step.failed = 0;
+                    if step.phase == StepPhase::Failed {
+                        step.phase = StepPhase::Waiting;
+                    }
+                });
+            }
+            OperationOrder::Skip(at) => {
+                validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
+                let mut step = operation.steps.edit(at as usize);
+                if !matches!(step.phase, StepPhase::Waiting | StepPhase::Failed) {
+                    return Err(Rejection::CannotSteer {
+                        operation: number,
+                        why: Message::StepNotSkippable { step: at }.into(),
+                    });
+                }
+                step.phase = StepPhase::Skipped;
+                cleared.extend(
+                    step.node
+                        .clone()
+                        .filter(|_| std::mem::take(&mut step.drained)),
+                );
+                operation.paused = None;
+            }
+            OperationOrder::Abort => {
+                let planned = operation.planned().zip(&operation.steps);
+                let begun = planned.filter(|(_, step)| step.attempt > 0);
+                let stages = begun.map(|((stage, _), _)| &operation.plan.stages[stage]);
+                if let Some(stage) = stages.into_iter().find(|stage| stage.is_final) {
+                    return Err(Rejection::CannotSteer {
+                        operation: number,
+                        why: Message::StageFinal {
+                            stage: stage.name.clone(),
+                        }
+                        .into(),
+                    });
+                }
+                operation.undoes = true;
+                operation.paused = None;
+                operation.steps.edit_all(|step| {
+                    step.failed = 0;
+                    step.phase = match step.phase {
+                        StepPhase::Waiting | StepPhase::Clearing if step.attempt == 0 => {
+                            let drained = std::mem::take(&mut step.drained);
+                            cleared.extend(step.node.clone().filter(|_| drained));
+                            StepPhase::Skipped
+                        }
+                        StepPhase::Skipped => StepPhase::Skipped,
+                        StepPhase::Undone => StepPhase::Undone,
+                        // All others have begun, and may have taken effect.
+                        _ => StepPhase::Waiting,
+                    };
+                });
+            }
+        }
+        for node in cleared {
+            self.reopen(cx, &node);
+        }
+        self.touch_operations(cx);
+        Self::done()
     }
 }

@@ -4,14 +4,52 @@ use std::sync::Arc;
 
 use quorate_text::{Message, Quantity};
 use quorate_types::{
-    OperationNumber, OperationOrder, OperationPlan, Principal, Revision, StepPlace, WallTime,
+    FencingToken, MaintenanceWindow, NodeName, OperationNumber, OperationOrder, OperationPacing,
+    OperationPlan, Revision, StepPlace,
 };
 
+use super::progress::OperationProgress;
 use super::{OPERATIONS_MAX, OVER_MAX, Operation, STEPS_MAX, Step, StepPhase, WORDS_MAX};
-use crate::command::validate;
+use crate::command::{Envelope, validate};
 use crate::context::Context;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
+
+const CANARIES_MAX: u32 = 100;
+const DAY_MINUTES: u32 = 24 * 60;
+const WAIT_MS_MIN: u64 = 1_000;
+const WAIT_MS_MAX: u64 = 30 * 24 * 3_600_000;
+
+fn cannot(operation: OperationNumber, why: Message) -> Rejection {
+    let why = why.into();
+    Rejection::CannotSteer { operation, why }
+}
+
+fn check_pacing(pacing: &OperationPacing) -> Result<(), Rejection> {
+    validate::at_most(Quantity::Canaries, pacing.canary, CANARIES_MAX)?;
+    validate::at_most(Quantity::StepDelay, pacing.delay_ms, WAIT_MS_MAX)?;
+    validate::within(
+        Quantity::WaitMax,
+        pacing.wait_max_ms,
+        WAIT_MS_MIN,
+        WAIT_MS_MAX,
+    )?;
+    if let Some(window) = &pacing.window {
+        validate::within(
+            Quantity::WindowDays,
+            window.days,
+            1,
+            MaintenanceWindow::EVERY_DAY,
+        )?;
+        validate::at_most(
+            Quantity::WindowOpening,
+            window.opens_minute,
+            DAY_MINUTES - 1,
+        )?;
+        validate::within(Quantity::WindowLength, window.minutes, 1, DAY_MINUTES)?;
+    }
+    Ok(())
+}
 
 fn check_plan(plan: &OperationPlan) -> Result<(), Rejection> {
     validate::within(Quantity::Steps, plan.steps().count(), 1, STEPS_MAX)?;
@@ -41,11 +79,12 @@ impl State {
     pub(crate) fn start_operation(
         &mut self,
         cx: &mut Context<'_>,
-        by: &Principal,
-        at: WallTime,
+        envelope: &Envelope,
         plan: &OperationPlan,
+        pacing: &OperationPacing,
     ) -> Outcome {
         check_plan(plan)?;
+        check_pacing(pacing)?;
         let under_way = self.operations().filter(|(_, it)| !it.is_over).count();
         validate::at_most(Quantity::Operations, under_way + 1, OPERATIONS_MAX)?;
         let steps = plan.steps().map(|planned| {
@@ -57,15 +96,24 @@ impl State {
         });
         let mut operation = Operation {
             by_node: Arc::default(),
+            groups: Arc::default(),
+            progress: OperationProgress {
+                pacing: pacing.clone(),
+                ..OperationProgress::default()
+            },
             steps: steps.collect(),
             plan: Arc::new(plan.clone()),
-            by: by.clone(),
-            at,
+            by: envelope.principal.clone(),
+            at: envelope.wall,
             paused: None,
             undoes: false,
             is_over: false,
         };
-        operation.index_nodes();
+        operation.index_places();
+        if self.has_planners() {
+            self.check_groups_of(&operation)?;
+        }
+        self.note_clocks(envelope);
         let store = Arc::make_mut(&mut self.operations);
         store.last = store.last.next();
         let number = store.last;
@@ -75,87 +123,200 @@ impl State {
         for old in over.iter().rev().skip(OVER_MAX) {
             store.operations.remove(old);
         }
-        self.touch_operations(cx);
+        self.note_advance(cx, number);
         Ok(Reply::OperationStarted {
             revision: Revision::ZERO,
             number,
         })
     }
 
+    /// Refuses a plan whose work on groups would miss data. The groups may have changed since it
+    /// was made, and shards cannot split or merge once it runs.
+    fn check_groups_of(&self, operation: &Operation) -> Result<(), Rejection> {
+        let refuse = |why| Err(cannot(self.operations.last.next(), why));
+        let resharding = self.resharding();
+        if let Some(group) = operation.groups.iter().find(|it| resharding.contains(it)) {
+            return refuse(Message::GroupReshards {
+                group: group.clone(),
+            });
+        }
+        let Some(prefix) = &operation.progress.pacing.covers else {
+            return Ok(());
+        };
+        let names = self.groups_with_prefix(prefix).map(|it| &it.key.name);
+        let mut missed = names.filter(|it| !operation.groups.contains(*it));
+        let mut gone = operation
+            .groups
+            .iter()
+            .filter(|it| self.group(it).is_none());
+        match missed.next().or_else(|| gone.next()) {
+            Some(group) => refuse(Message::PlanOutdated {
+                group: group.clone(),
+            }),
+            None => Ok(()),
+        }
+    }
+
     pub(crate) fn steer_operation(
         &mut self,
         cx: &mut Context<'_>,
-        by: &Principal,
+        envelope: &Envelope,
         number: OperationNumber,
         order: OperationOrder,
     ) -> Outcome {
-        let mut cleared = Vec::new();
-        let paused = self.text(Message::PausedBy { user: by.clone() });
+        if !self.has_planners() {
+            return self.steer_at_level2(cx, &envelope.principal, number, order);
+        }
+        let paused = self.text(Message::PausedBy {
+            user: envelope.principal.clone(),
+        });
         let operation = self.operation_mut(number)?;
         match order {
-            OperationOrder::Pause => operation.paused = Some(paused),
-            OperationOrder::Resume => operation.paused = None,
-            OperationOrder::Retry => {
-                operation.paused = None;
-                operation.steps.edit_all(|step| {
-                    step.failed = 0;
-                    if step.phase == StepPhase::Failed {
-                        step.phase = StepPhase::Waiting;
-                    }
-                });
-            }
-            OperationOrder::Skip(at) => {
-                validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
-                let mut step = operation.steps.edit(at as usize);
-                if !matches!(step.phase, StepPhase::Waiting | StepPhase::Failed) {
-                    return Err(Rejection::CannotSteer {
-                        operation: number,
-                        why: Message::StepNotSkippable { step: at }.into(),
-                    });
+            OperationOrder::Pause => {}
+            OperationOrder::Resume => {
+                if let Some(why) = operation
+                    .failure()
+                    .filter(|_| operation.is_stopped_by_failures())
+                {
+                    return Err(cannot(number, Message::CannotResume { why: Box::new(why) }));
                 }
-                step.phase = StepPhase::Skipped;
-                cleared.extend(
-                    step.node
-                        .clone()
-                        .filter(|_| std::mem::take(&mut step.drained)),
-                );
-                operation.paused = None;
             }
-            OperationOrder::Abort => {
-                let planned = operation.planned().zip(&operation.steps);
-                let begun = planned.filter(|(_, step)| step.attempt > 0);
-                let stages = begun.map(|((stage, _), _)| &operation.plan.stages[stage]);
-                if let Some(stage) = stages.into_iter().find(|stage| stage.is_final) {
-                    return Err(Rejection::CannotSteer {
-                        operation: number,
-                        why: Message::StageFinal {
-                            stage: stage.name.clone(),
-                        }
-                        .into(),
-                    });
+            OperationOrder::Abort if !operation.undoes => self.abort_operation(cx, number)?,
+            OperationOrder::Retry | OperationOrder::Abort => operation.steps.edit_all(|step| {
+                step.failed = 0;
+                if step.phase == StepPhase::Failed {
+                    (step.phase, step.record.interruptions) = (StepPhase::Waiting, 0);
+                    step.record.had_failed = true;
                 }
-                operation.undoes = true;
-                operation.paused = None;
-                operation.steps.edit_all(|step| {
-                    step.failed = 0;
-                    step.phase = match step.phase {
-                        StepPhase::Waiting | StepPhase::Clearing if step.attempt == 0 => {
-                            let drained = std::mem::take(&mut step.drained);
-                            cleared.extend(step.node.clone().filter(|_| drained));
-                            StepPhase::Skipped
-                        }
-                        StepPhase::Skipped => StepPhase::Skipped,
-                        StepPhase::Undone => StepPhase::Undone,
-                        // All others have begun, and may have taken effect.
-                        _ => StepPhase::Waiting,
-                    };
-                });
+            }),
+            OperationOrder::Skip(at) => self.skip_step(cx, number, at)?,
+        }
+        self.operation_mut(number)?.paused = (order == OperationOrder::Pause).then_some(paused);
+        self.note_clocks(envelope);
+        self.note_advance(cx, number);
+        Self::done()
+    }
+
+    /// Leaves out a step. If its node is down, the operator has decided to go on without the node.
+    fn skip_step(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+        at: u32,
+    ) -> Result<(), Rejection> {
+        let operation = &self.operations.operations[&number];
+        validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
+        let step = &operation.steps[at as usize];
+        let down = match &operation.planned_at(at as usize).on {
+            StepPlace::Node(node) => self.outage_of(node).map(|_| node.clone()),
+            StepPlace::Leader(_) => None,
+        };
+        if matches!(step.phase, StepPhase::Ordered { .. }) || step.is_over() && down.is_none() {
+            return Err(cannot(number, Message::StepRunsOrIsOver { step: at }));
+        }
+        if !step.is_over() {
+            self.close_step(cx, number, at as usize, StepPhase::Skipped);
+        }
+        self.operation_mut(number)?.progress.excluded.extend(down);
+        Ok(())
+    }
+
+    fn abort_operation(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+    ) -> Result<(), Rejection> {
+        let operation = Arc::clone(&self.operations.operations[&number]);
+        if operation.progress.is_cancelled {
+            return Err(cannot(number, Message::IsCancelled));
+        }
+        let planned = operation.planned().zip(&operation.steps);
+        let begun = planned.filter(|(_, step)| step.attempt > 0);
+        let mut stages = begun.map(|((stage, _), _)| &operation.plan.stages[stage]);
+        if let Some(stage) = stages.find(|stage| stage.is_final) {
+            let stage = stage.name.clone();
+            return Err(cannot(number, Message::StageFinal { stage }));
+        }
+        self.operation_mut(number)?.undoes = true;
+        for (at, step) in operation.steps.iter().enumerate() {
+            let is_lost =
+                |node| operation.progress.excluded.contains(node) && self.outage_of(node).is_some();
+            if step.attempt == 0
+                || step.phase == StepPhase::Skipped
+                || step.node.as_ref().is_some_and(is_lost)
+            {
+                self.close_step(cx, number, at, StepPhase::Skipped);
+                continue;
+            }
+            // It may have taken effect. If it was running, its node stays unsettled.
+            let mut step = self.step_mut(number, at);
+            step.record.had_failed |= step.phase == StepPhase::Failed;
+            (step.phase, step.failed) = (StepPhase::Waiting, 0);
+            (step.record.first_token, step.record.interruptions) = (FencingToken::ZERO, 0);
+        }
+        Ok(())
+    }
+
+    /// Leaves out all steps that have not been ordered. The second time, also those that have.
+    pub(super) fn cancel_operation(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+    ) -> Outcome {
+        let operation = self.operation_mut(number)?;
+        let is_forced = std::mem::replace(&mut operation.progress.is_cancelled, true);
+        operation.paused = None;
+        for at in operation.steps.open().clone() {
+            if is_forced {
+                self.close_step(cx, number, at, StepPhase::Skipped);
+            } else {
+                self.skip_if_cancelled(cx, number, at);
             }
         }
-        for node in cleared {
-            self.reopen(cx, &node);
+        self.note_advance(cx, number);
+        Self::done()
+    }
+
+    /// A cancelled operation gives no more orders.
+    pub(super) fn skip_if_cancelled(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+        at: usize,
+    ) {
+        use StepPhase::{Clearing, Failed, Waiting};
+        let operation = &self.operations.operations[&number];
+        if operation.progress.is_cancelled
+            && matches!(operation.steps[at].phase, Waiting | Clearing | Failed)
+        {
+            self.close_step(cx, number, at, StepPhase::Skipped);
         }
-        self.touch_operations(cx);
+    }
+
+    /// Leaves out a node's steps, even a running one, and takes the node out of the budget.
+    pub(super) fn exclude_node(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+        node: &NodeName,
+    ) -> Outcome {
+        let is_known = self.operations.known_agents.contains_key(node);
+        let operation = self.operation_mut(number)?;
+        let steps = operation.by_node.get(node).cloned();
+        if steps.is_none() && !is_known {
+            return Err(Rejection::UnknownNode { node: node.clone() });
+        }
+        let open = steps
+            .into_iter()
+            .flatten()
+            .filter(|at| !operation.steps[*at].is_over());
+        let open: Vec<_> = open.collect();
+        operation.progress.excluded.insert(node.clone());
+        operation.paused = None;
+        for at in open {
+            self.close_step(cx, number, at, StepPhase::Skipped);
+        }
+        self.note_advance(cx, number);
         Self::done()
     }
 

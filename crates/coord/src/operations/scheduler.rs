@@ -1,124 +1,298 @@
-//! Plans which steps are next, and tells why the others wait. It runs outside apply, so it can
-//! change without a feature level.
+//! Plans which steps are next. It runs outside apply, so it can change without a feature level.
 
-use quorate_types::OperationNumber;
+use quorate_types::{ClusterTime, OperationNumber, SessionId, WallTime};
 
 use super::actions::{OperationAction, OperationActionKind as Kind};
-use super::budget::{DisruptionBudget, Obstacle};
-use super::{Operation, StepPhase};
-use crate::plan::Draft;
+use super::budget::{DisruptionBudget, Gate, Unavailable};
+use super::{Operation, Step, StepPhase};
+use crate::plan::{Draft, PlanInput};
 use crate::state::State;
 
 /// Most steps of one operation that one plan begins.
 const BEGUN_MAX: usize = 64;
+/// The wait before the first retry of a step. It doubles with each failure.
+const RETRY_MS: u64 = 2_000;
+const RETRY_MS_MAX: u64 = 60_000;
+/// How often to look whether a node's old session was heard.
+const LISTEN_MS: u64 = 200;
+/// Cluster time stands still without a leader, so a wait for the wall clock is checked this often.
+const WALL_CHECK_MS: u64 = 60_000;
+
+/// Why a step that the budget might admit does not begin yet.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Hold {
+    Retry(ClusterTime),
+    Delay(ClusterTime),
+    /// The window opens in this many milliseconds.
+    Window(u64),
+    Canary,
+}
 
 impl State {
-    pub(crate) fn plan_operation_actions(&self) -> Draft<OperationAction> {
+    pub(crate) fn plan_operation_actions(&self, input: &PlanInput) -> Draft<OperationAction> {
         let mut draft = Draft::new(self, Self::apply_operation_action);
         for (number, operation) in self.running_operations() {
-            schedule(&mut draft, number, operation);
+            let mut scheduler = Scheduler {
+                draft: &mut draft,
+                input,
+                number,
+                undoes: operation.undoes,
+            };
+            scheduler.run(operation);
         }
         draft
     }
 
-    /// Why each step of an operation has not begun, for people.
-    #[must_use]
-    pub fn steps_wait_for(&self, number: OperationNumber) -> Vec<Option<String>> {
-        let Some(operation) = self.operations.operations.get(&number) else {
-            return Vec::new();
-        };
-        let mut budget = DisruptionBudget::new(self, operation);
-        let (stage, _) = operation.current_stage();
-        let steps = operation.plan.steps().zip(&operation.steps).enumerate();
-        let waits = steps.map(|(at, (planned, step))| match step.phase {
-            StepPhase::Clearing => Some("its node hands over what it leads".into()),
-            StepPhase::Returning => Some("its node is to come back".into()),
-            StepPhase::Waiting if at >= stage.end && !operation.undoes => {
-                Some("the stage before is not done".into())
-            }
-            StepPhase::Waiting => budget.admit(planned).err().map(|it| explain(it, &budget)),
-            _ => None,
-        });
-        waits.collect()
+    /// The sessions whose keep-alives the planner needs to know of: [`PlanInput::heard`].
+    pub fn sessions_in_doubt(&self) -> impl Iterator<Item = SessionId> {
+        let steps = self
+            .running_operations()
+            .flat_map(|(_, it)| it.steps.under_way());
+        steps.filter_map(|(_, step)| self.session_in_doubt(step))
+    }
+
+    pub(super) fn session_in_doubt(&self, step: &Step) -> Option<SessionId> {
+        let session = self.session_of(step.node.as_ref()?)?;
+        (step.phase == StepPhase::Returning && step.record.old_session == Some(session))
+            .then_some(session)
+    }
+
+    /// What holds a waiting step back. Pacing never holds a node that may be down, and the window
+    /// never holds an undo.
+    pub(super) fn hold_of(&self, operation: &Operation, at: usize, wall: WallTime) -> Option<Hold> {
+        let (step, progress) = (&operation.steps[at], &operation.progress);
+        if step.failed > 0 {
+            let backoff = (RETRY_MS << (step.failed - 1).min(10)).min(RETRY_MS_MAX);
+            let due = step.record.reported_at.plus_ms(backoff);
+            return (due > self.cluster_time).then_some(Hold::Retry(due));
+        }
+        if step.record.is_unsettled {
+            return None;
+        }
+        if operation.awaits_canary(at) {
+            return Some(Hold::Canary);
+        }
+        let rested = progress
+            .finished_at
+            .map(|at| at.plus_ms(progress.pacing.delay_ms));
+        if let Some(due) = rested.filter(|due| *due > self.cluster_time) {
+            return Some(Hold::Delay(due));
+        }
+        let (opens, _) = progress.pacing.window?.around(wall)?;
+        (opens > wall && !operation.undoes).then(|| Hold::Window(opens.0 - wall.0))
     }
 }
 
-fn schedule(draft: &mut Draft<OperationAction>, number: OperationNumber, operation: &Operation) {
-    let action = |kind| OperationAction {
-        operation: number,
-        undoes: operation.undoes,
-        kind,
-    };
-    for (at, step) in operation.steps.under_way() {
-        if step.phase == StepPhase::Returning {
-            draft.propose(action(Kind::Finish(at as u32)));
-        } else if step.phase == StepPhase::Clearing
-            && !draft.propose(action(Kind::Order(at as u32)))
-            && let Some(group) = draft.state.stalled_handover(operation, at)
-        {
-            // Asking at once would loop with a holder that declines.
-            let due = group.calm_until;
-            if due <= draft.state.cluster_time {
-                draft.propose(action(Kind::HandOver(at as u32)));
-            } else {
-                draft.wake_by(due);
+/// Plans one operation.
+struct Scheduler<'a> {
+    draft: &'a mut Draft<OperationAction>,
+    input: &'a PlanInput,
+    number: OperationNumber,
+    undoes: bool,
+}
+
+/// The result of looking for a step to begin.
+#[derive(Default)]
+struct Search {
+    found: Option<usize>,
+    /// The earliest time at which a held step is due.
+    due: Option<ClusterTime>,
+}
+
+impl Scheduler<'_> {
+    fn propose(&mut self, kind: Kind) -> bool {
+        self.draft.propose(OperationAction {
+            operation: self.number,
+            undoes: self.undoes,
+            kind,
+        })
+    }
+
+    fn operation(&self) -> &Operation {
+        &self.draft.state.operations.operations[&self.number]
+    }
+
+    fn run(&mut self, before: &Operation) {
+        for (at, step) in before.steps.under_way() {
+            match step.phase {
+                StepPhase::Returning => self.await_return(at as u32, step),
+                StepPhase::Clearing => self.await_handover(before, at),
+                _ => {}
             }
         }
-    }
-    if draft.propose(action(Kind::End)) || draft.propose(action(Kind::Pause)) {
-        return;
-    }
-    for _ in 0..BEGUN_MAX {
-        let next = next_step(&draft.state, number);
-        if !next.is_some_and(|at| draft.propose(action(Kind::Begin(at as u32)))) {
+        if self.propose(Kind::End) || self.operation().paused.is_some() {
             return;
         }
-    }
-}
-
-/// The first waiting step of the current stage that the budget admits; while undoing, the last.
-fn next_step(state: &State, number: OperationNumber) -> Option<usize> {
-    let operation = &state.operations.operations[&number];
-    let mut budget = DisruptionBudget::new(state, operation);
-    if !operation.may_begin_steps() || budget.is_exhausted() {
-        return None;
-    }
-    let (stage, planned) = operation.current_stage();
-    let mut steps = stage.zip(planned).filter(|(at, planned)| {
-        operation.steps[*at].phase == StepPhase::Waiting && budget.admit(planned).is_ok()
-    });
-    let next = if operation.undoes {
-        steps.next_back()
-    } else {
-        steps.next()
-    };
-    next.map(|(at, _)| at)
-}
-
-fn explain(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> String {
-    match obstacle {
-        Obstacle::NoLeader(group) => format!("nobody leads group {group:?}"),
-        Obstacle::NoAgent(node) => format!("no agent works on node {node:?}"),
-        Obstacle::UnknownCommand(node, run) => {
-            format!("the agent of node {node:?} knows no {run:?}")
+        if self.operation().is_stopped_by_failures() {
+            self.propose(Kind::Pause);
+            return;
         }
-        Obstacle::NodeBusy(node, other) => format!("operation {other} works on node {node:?}"),
-        Obstacle::Exhausted => {
-            let names = budget.taken.iter().take(3).map(|name| format!("{name:?}"));
-            let names = names.collect::<Vec<_>>().join(", ");
-            format!("{} nodes are busy or away: {names}", budget.taken.len())
+        if self.propose(Kind::PauseAfterCanary) {
+            return;
         }
-        Obstacle::LabelExhausted(label, value) => format!(
-            "a node with {label}={} is busy or away",
-            value.unwrap_or("-")
-        ),
-        Obstacle::Strands {
-            group, needed: 1, ..
-        } => format!("group {group:?} would have no other contender"),
-        Obstacle::Strands {
-            group,
-            needed,
-            able,
-        } => format!("shard {group:?} needs {needed} others that can lead, and has {able}"),
+        for _ in 0..BEGUN_MAX {
+            let search = self.next_step();
+            if !search
+                .found
+                .is_some_and(|at| self.propose(Kind::Begin(at as u32)))
+            {
+                return self.await_progress(search.due);
+            }
+        }
+    }
+
+    fn await_return(&mut self, at: u32, step: &Step) {
+        let state = &self.draft.state;
+        if let Some(session) = state
+            .session_in_doubt(step)
+            .and_then(|it| state.session(it))
+        {
+            // A keep-alive that the process sent before it died may still be on its way.
+            let in_flight_ms = (session.ttl_ms / 10).min(1_000);
+            let (id, since) = (
+                session.key.id,
+                step.record.reported_at.plus_ms(in_flight_ms),
+            );
+            if self.input.heard.get(&id).is_some_and(|at| *at >= since) {
+                self.propose(Kind::Heard(at, id));
+            } else {
+                self.draft.wake_by(state.cluster_time.plus_ms(LISTEN_MS));
+            }
+        }
+        self.propose(Kind::Finish(at));
+    }
+
+    fn await_handover(&mut self, operation: &Operation, at: usize) {
+        if self.propose(Kind::Order(at as u32)) {
+            return;
+        }
+        let state = &self.draft.state;
+        match state
+            .stalled_handover(operation, at)
+            .map(|it| it.calm_until)
+        {
+            // Asking at once would loop with a holder that declines.
+            Some(due) if due > state.cluster_time => self.draft.wake_by(due),
+            _ => drop(self.propose(Kind::HandOver(at as u32))),
+        }
+    }
+
+    /// The first waiting step of the current stage that may begin; while undoing, the last.
+    fn next_step(&self) -> Search {
+        let (state, operation) = (&self.draft.state, self.operation());
+        let mut budget = DisruptionBudget::new(state, self.number, Gate::Begin);
+        let mut due: Option<ClusterTime> = None;
+        if budget.is_spent() {
+            return Search::default();
+        }
+        let (stage, planned) = operation.current_stage();
+        let waiting = stage
+            .zip(planned)
+            .filter(|(at, _)| operation.steps[*at].phase == StepPhase::Waiting);
+        let mut ready = waiting.filter_map(|(at, planned)| {
+            let held_until = match state.hold_of(operation, at, self.input.wall) {
+                None => return Some((at, budget.admit(planned).ok()?)),
+                Some(Hold::Canary) => return None,
+                Some(Hold::Retry(until) | Hold::Delay(until)) => until,
+                Some(Hold::Window(ms)) => state.cluster_time.plus_ms(ms.min(WALL_CHECK_MS)),
+            };
+            due = Some(due.map_or(held_until, |it| it.min(held_until)));
+            None
+        });
+        let found = if operation.progress.pacing.leaders_last {
+            ready.min_by_key(|(at, node)| {
+                let tenures = state.node(node).map_or(0, |it| it.load.tenures);
+                (tenures, if self.undoes { usize::MAX - at } else { *at })
+            })
+        } else if self.undoes {
+            ready.next_back()
+        } else {
+            ready.next()
+        };
+        let found = found.map(|(at, _)| at);
+        Search { found, due }
+    }
+
+    /// Pauses an operation that nothing will advance, or sets the time to look again.
+    fn await_progress(&mut self, due: Option<ClusterTime>) {
+        if let Some(due) = due {
+            self.draft.wake_by(due);
+        }
+        let (state, operation) = (&self.draft.state, self.operation());
+        let steps = &operation.steps;
+        let is_idle = steps.under_way().next().is_none();
+        let budget = DisruptionBudget::new(state, self.number, Gate::Begin);
+        let unavailable = budget.unavailable();
+        let failed = steps
+            .failed()
+            .iter()
+            .filter_map(|at| steps[*at].node.as_ref());
+        let failed = failed.filter(|node| unavailable.contains_key(node));
+        if is_idle && failed.count() >= operation.plan.limits.at_once as usize {
+            self.propose(Kind::Pause);
+            return;
+        }
+        // A running step has its agent's timeout, and another operation has its own deadline.
+        let runs = |step: &Step| matches!(step.phase, StepPhase::Ordered { .. });
+        let awaits_other = |why: &Unavailable<'_>| matches!(why, Unavailable::Busy(by) if state.operations.operations[by].paused.is_none());
+        let is_paced = due.is_some()
+            && steps
+                .unsettled()
+                .all(|(_, it)| it.phase == StepPhase::Failed);
+        if steps.under_way().any(|(_, it)| runs(it))
+            || is_idle && (is_paced || unavailable.values().any(awaits_other))
+        {
+            return;
+        }
+        let since = if is_idle {
+            self.idle_since()
+        } else {
+            operation.progress.advanced_at
+        };
+        let deadline = since.plus_ms(operation.progress.pacing.wait_max_ms);
+        if deadline > state.cluster_time {
+            self.draft.wake_by(deadline);
+        } else {
+            self.propose(Kind::PauseStalled);
+        }
+    }
+
+    /// Since when neither pacing nor another operation on its nodes explains that nothing runs.
+    fn idle_since(&self) -> ClusterTime {
+        let (state, operation) = (&self.draft.state, self.operation());
+        let progress = &operation.progress;
+        let shares_nodes = |other: &Operation| {
+            other
+                .by_node
+                .keys()
+                .any(|it| operation.by_node.contains_key(it))
+        };
+        let later = state
+            .operations()
+            .filter(|(_, it)| it.progress.advanced_at > progress.advanced_at && shares_nodes(it));
+        let rested = progress
+            .finished_at
+            .map(|at| at.plus_ms(progress.pacing.delay_ms));
+        let window = progress
+            .pacing
+            .window
+            .and_then(|it| it.around(self.input.wall));
+        let opened =
+            window
+                .filter(|(opens, _)| *opens <= self.input.wall)
+                .map(|(opens, closes)| {
+                    let open_ms = self.input.wall.0 - opens.0;
+                    // A short window must not close before the deadline, night after night.
+                    let head_start_ms = progress
+                        .pacing
+                        .wait_max_ms
+                        .saturating_sub((closes.0 - opens.0) / 2);
+                    ClusterTime(state.cluster_time.0.saturating_sub(open_ms + head_start_ms))
+                });
+        let times = later
+            .map(|(_, it)| it.progress.advanced_at)
+            .chain(rested)
+            .chain(opened);
+        times.fold(progress.advanced_at, ClusterTime::max)
     }
 }

@@ -17,6 +17,7 @@ pub struct Steps {
     failed: OrdSet<usize>,
     /// Positions of the steps that drained their node, and are to open it again.
     drained: OrdSet<usize>,
+    unsettled: OrdSet<usize>,
 }
 
 impl Steps {
@@ -36,6 +37,10 @@ impl Steps {
         self.drained.iter().map(|at| (*at, &self.list[*at]))
     }
 
+    pub(super) fn unsettled(&self) -> impl Iterator<Item = (usize, &Step)> {
+        self.unsettled.iter().map(|at| (*at, &self.list[*at]))
+    }
+
     pub(super) fn edit(&mut self, at: usize) -> StepMut<'_> {
         StepMut { steps: self, at }
     }
@@ -53,6 +58,7 @@ impl Steps {
             (&mut self.under_way, step.is_under_way()),
             (&mut self.failed, step.phase == StepPhase::Failed),
             (&mut self.drained, step.drained),
+            (&mut self.unsettled, step.record.is_unsettled),
         ] {
             if belongs {
                 set.insert(at);

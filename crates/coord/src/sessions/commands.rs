@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, DirectiveSeq, NodeAdmission, NodeName, Principal, SessionId, SessionKey, Term,
+    Cause, DirectiveSeq, EPHEMERAL_LABEL, NodeAdmission, NodeName, Principal, SessionId,
+    SessionKey, Term,
 };
 
 use crate::access::owners::Name;
@@ -175,11 +176,12 @@ impl State {
             });
             ended.push((session, cause));
         }
+        let has_planners = self.has_planners();
         for (session, cause) in ended {
             let id = session.key.id;
             // One key-value revision for each session that had keys, before any new election.
             self.kv.end_lease(id.0);
-            self.drop_agents(cx, id);
+            self.note_session_end(cx, id, session.node.as_ref());
             self.vacate_seat(cx, id, cause);
             if let Some(name) = &session.node {
                 cx.notes.ended.push((name.clone(), cause));
@@ -195,7 +197,8 @@ impl State {
                     Load::default(),
                     "node {name:?} carries something without a session"
                 );
-                if node.admission == NodeAdmission::Open {
+                let is_ephemeral = has_planners && node.spec.labels.contains_key(EPHEMERAL_LABEL);
+                if node.admission == NodeAdmission::Open || is_ephemeral {
                     self.sessions.nodes.remove(name);
                 } else {
                     Arc::make_mut(node).session = None;

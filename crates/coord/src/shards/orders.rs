@@ -202,6 +202,15 @@ impl State {
         Ok((id, Arc::clone(shard)))
     }
 
+    /// A shard whose slots may change. An operation's steps for it would miss the keys that move.
+    fn find_reshardable(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
+        let found = self.find_settled(name)?;
+        match self.operation_on(name).filter(|_| self.has_planners()) {
+            Some(operation) => Err(cannot(name, Message::InOperation { operation })),
+            None => Ok(found),
+        }
+    }
+
     fn move_replica(
         &mut self,
         cx: &mut Context<'_>,
@@ -263,7 +272,7 @@ impl State {
             self.call_off_merge(cx, upper);
             return Ok(());
         }
-        let (id, shard) = self.find_settled(name)?;
+        let (id, shard) = self.find_reshardable(name)?;
         let set = &self.shards.sets[&shard.set];
         let in_set = self.shards.shards.values().filter(|it| it.set == shard.set);
         within(Quantity::Shards, in_set.count() + 1, 1, SHARDS_MAX as usize)?;
@@ -339,13 +348,13 @@ impl State {
             self.cancel_split(cx, half);
             return Ok(());
         }
-        let (_, lower) = self.find_settled(name)?;
+        let (_, lower) = self.find_reshardable(name)?;
         let next = self
             .shards()
             .find(|(_, it)| it.set == lower.set && it.slots.from == lower.slots.to);
         let next = next.map(|(next, _)| next.clone());
         let next = next.ok_or_else(|| cannot(name, Message::LastShard))?;
-        let (id, _) = self.find_settled(&next)?;
+        let (id, _) = self.find_reshardable(&next)?;
         self.note_resharding(cx, id);
         self.edit_shard(cx, id, |upper| {
             upper.merges_into = Some(name.clone());

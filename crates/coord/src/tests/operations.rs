@@ -1,5 +1,7 @@
 //! Operations: limits, failures, agents that go away, and undoing.
 
+mod availability;
+mod pacing;
 mod plans;
 
 use std::collections::BTreeSet;
@@ -11,7 +13,7 @@ use quorate_types::{
 
 use super::random::Lcg;
 use super::world::*;
-use crate::{Command, Outcome, Rejection, Reply, StepPhase};
+use crate::{Command, OperationCommand, Outcome, Rejection, Reply, StepPhase};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -141,6 +143,48 @@ impl Store {
         operation.steps.iter().map(|step| step.phase).collect()
     }
 
+    fn waits(&self, number: OperationNumber, at: usize) -> String {
+        let now = (self.world.now, quorate_types::WallTime(self.world.now.0));
+        self.world.state.steps_wait_for(number, now)[at]
+            .clone()
+            .unwrap()
+    }
+
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "tests read what operators are told"
+    )]
+    fn paused(&self, number: OperationNumber) -> Option<String> {
+        let found = self.world.state.operations().find(|(it, _)| *it == number);
+        found
+            .unwrap()
+            .1
+            .paused
+            .as_ref()
+            .map(quorate_text::Text::render)
+    }
+
+    fn command(&mut self, command: OperationCommand) -> Outcome {
+        self.world.apply(Command::Operations(command))
+    }
+
+    /// Reports the only order as done, and returns its step.
+    fn finish(&mut self) -> u32 {
+        self.hand_over();
+        let found = self.order();
+        self.report(&found, StepResult::Done).unwrap();
+        found.1.step
+    }
+
+    /// Reports the only order as failed, and waits for the retry.
+    fn fail(&mut self) {
+        self.hand_over();
+        self.report(&self.order(), StepResult::Failed("no".into()))
+            .unwrap();
+        assert_eq!(self.orders(), []);
+        self.world.advance(5_000);
+    }
+
     fn is_over(&self, number: OperationNumber) -> bool {
         let mut operations = self.world.state.operations();
         operations.any(|(found, operation)| found == number && operation.is_over)
@@ -207,12 +251,12 @@ fn a_step_that_fails_too_often_pauses_the_operation_until_people_decide() {
             (found.1.attempt, found.1.is_repeated),
             (attempt, attempt > 1)
         );
-        store
-            .report(&found, StepResult::Failed("no".into()))
-            .unwrap();
+        store.fail();
     }
     assert_eq!(store.phases(number)[0], StepPhase::Failed);
     assert!(store.orders().is_empty());
+    let refused = store.steer(number, OperationOrder::Resume).unwrap_err();
+    assert!(refused.to_string().contains("retry, skip"), "{refused}");
     store.steer(number, OperationOrder::Retry).unwrap();
     let found = store.order();
     assert_eq!(found.1.attempt, 3);
@@ -228,12 +272,8 @@ fn a_step_that_fails_too_often_pauses_the_operation_until_people_decide() {
         matches!(refused, Err(Rejection::StaleStep { .. })),
         "{refused:?}"
     );
-    for _ in 0..2 {
-        let found = store.order();
-        store
-            .report(&found, StepResult::Failed("no".into()))
-            .unwrap();
-    }
+    store.fail();
+    store.fail();
     store.steer(number, OperationOrder::Skip(0)).unwrap();
     store.hand_over();
     let found = store.order();
@@ -362,6 +402,7 @@ fn limits_hold_for_all_nodes_and_for_each_value_of_a_label() {
     };
     let mut wide = plan(vec![NODES.map(on).to_vec()]);
     wide.limits.at_once = 3;
+    wide.limits.may_strand = true;
     wide.limits.per_label = Some(("zone".to_owned(), 1));
     let first = store.start(wide.clone());
     let steps: Vec<_> = store.orders().iter().map(|(_, order)| order.step).collect();
@@ -376,8 +417,10 @@ fn limits_hold_for_all_nodes_and_for_each_value_of_a_label() {
     let second = store.start(wide);
     let busy = store.orders();
     let nodes: BTreeSet<_> = busy.iter().map(|(agent, _)| *agent).collect();
-    assert_eq!((busy.len(), nodes.len()), (3, 3));
-    let why = store.world.state.steps_wait_for(second)[0].clone().unwrap();
+    assert_eq!((busy.len(), nodes.len()), (2, 2));
+    let why = store.waits(second, 1);
+    assert!(why.contains("runs a step, and allows no more"), "{why}");
+    let why = store.waits(second, 0);
     assert!(why.contains(&format!("operation {first}")), "{why}");
 }
 
@@ -388,7 +431,7 @@ fn a_group_is_not_left_without_a_contender() {
     store.world.contend(store.nodes[0], "alone");
     let number = store.start(plan(vec![vec![restart("n1")]]));
     assert!(store.orders().is_empty());
-    let why = store.world.state.steps_wait_for(number)[0].clone().unwrap();
+    let why = store.waits(number, 0);
     assert!(
         why.contains("\"alone\" would have no other contender"),
         "{why}"
@@ -445,6 +488,7 @@ fn whatever_happens_an_operation_ends_and_respects_its_limits() {
             }
             assert!(turn < 1_999, "seed {seed}: {:?}", store.phases(number));
             let at = random.below(3) as usize;
+            store.world.advance(500);
             match random.below(12) {
                 0 => {
                     let session = store.agents[at];

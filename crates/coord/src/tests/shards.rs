@@ -369,7 +369,10 @@ fn operation_leaves_each_shard_most_of_its_replicas() {
         let (number, operation) = state.operations().next().unwrap();
         let busy = operation.steps.iter().filter(|step| step.is_under_way());
         assert_eq!(busy.count(), at_once);
-        let waits = state.steps_wait_for(number).into_iter().flatten();
+        let waits = state
+            .steps_wait_for(number, Default::default())
+            .into_iter()
+            .flatten();
         let needed = waits.filter(|why| why.contains("needs 2 others that can lead, and has 1"));
         assert_eq!(needed.count(), 3 - at_once);
     }

@@ -52,6 +52,8 @@ pub(super) struct World {
     pub(super) checked: bool,
     /// Whether the planners' commands are applied after every command, until none is left.
     pub(super) plans: bool,
+    /// Sessions whose process is dead.
+    pub(super) silent: Vec<SessionId>,
     phases: BTreeMap<GroupKey, Phase>,
     tokens: BTreeMap<GroupName, FencingToken>,
     directives: BTreeMap<SessionId, u64>,
@@ -71,6 +73,7 @@ impl World {
             events: Vec::new(),
             checked: true,
             plans: true,
+            silent: Vec::new(),
             phases: BTreeMap::new(),
             tokens: BTreeMap::new(),
             directives: BTreeMap::new(),
@@ -115,9 +118,21 @@ impl World {
         outcome
     }
 
+    /// What the planners want, if every session that is not `silent` has just been heard.
+    pub(super) fn plan(&self) -> crate::Plan {
+        let heard = self
+            .state
+            .sessions_in_doubt()
+            .filter(|it| !self.silent.contains(it));
+        self.state.plan(&crate::PlanInput {
+            wall: WallTime(self.now.0),
+            heard: heard.map(|it| (it, self.now.plus_ms(1_000))).collect(),
+        })
+    }
+
     pub(super) fn follow_plans(&mut self) {
         for _ in 0..1_000 {
-            let plan = self.state.plan();
+            let plan = self.plan();
             if plan.commands.is_empty() {
                 return assert!(plan.wake_at.is_none_or(|at| at > self.now));
             }
@@ -125,7 +140,7 @@ impl World {
                 self.apply_one(RequestKey::Internal, command).unwrap();
             }
         }
-        panic!("the planners never rest: {:?}", self.state.plan());
+        panic!("the planners never rest: {:?}", self.plan());
     }
 
     pub(super) fn raise(&mut self, level: u32) {

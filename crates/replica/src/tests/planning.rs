@@ -61,7 +61,7 @@ impl Cluster {
 }
 
 fn all_on_a(request: &PlanRequest) -> Planned {
-    let mut planned = request.run();
+    let mut planned = request.run(WallTime::default());
     for command in &mut planned.plan.as_mut().unwrap().commands {
         let Command::Shards(ShardCommand::Planned(actions)) = command else {
             continue;
@@ -127,7 +127,7 @@ fn planner_that_never_answers_is_reported_as_stuck() {
     let (mut cluster, hosts) = Cluster::with_hosts();
     cluster.planners.insert(cluster.leader(), |request| {
         // The leader ignores a plan of another term.
-        let mut planned = request.run();
+        let mut planned = request.run(WallTime::default());
         planned.term = Term::ZERO;
         planned
     });

@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use quorate_coord::{Command, Operation, Rejection, Reply, State, StepPhase};
+use quorate_coord::{Command, Operation, OperationCommand, Rejection, Reply, State, StepPhase};
 use quorate_text::Text;
-use quorate_types::{Action, OperationNumber};
+use quorate_types::{Action, NodeName, OperationNumber};
 use quorate_wire::api::{
-    AgentView, ApiError, ApiErrorKind, Caller, Done, Freshness, ListOperations, OfferSteps,
-    OperationList, OperationStarted, OperationStatus, OperationView, ReportStep, StartOperation,
-    SteerOperation, StepOrders, StepStatus, StepView, TakeSteps,
+    AgentDetail, AgentOrder, AgentOrders, AgentView, ApiError, ApiErrorKind, Caller,
+    CancelOperation, Done, EndStep, ExcludeNode, ForgetAgent, Freshness, ListOperations, Mutation,
+    OfferAgent, OfferSteps, OperationDetail, OperationDetails, OperationList, OperationStarted,
+    OperationStatus, OperationView, ReportStep, StartOperation, StartPacedOperation,
+    SteerOperation, StepDetail, StepOrders, StepStatus, StepView, TakeSteps,
 };
 
 use super::{ApiState, refusal, unexpected};
@@ -16,6 +18,8 @@ use crate::publish::Version;
 
 fn status(operation: &Operation) -> OperationStatus {
     match operation {
+        // Released clients know no other status, and must not take it for a success.
+        it if it.is_over && it.progress.is_cancelled => OperationStatus::Paused,
         it if it.is_over && it.undoes => OperationStatus::Undone,
         it if it.is_over => OperationStatus::Done,
         it if it.paused.is_some() => OperationStatus::Paused,
@@ -24,7 +28,7 @@ fn status(operation: &Operation) -> OperationStatus {
     }
 }
 
-fn step_status(phase: StepPhase) -> StepStatus {
+pub(crate) fn step_status(phase: StepPhase) -> StepStatus {
     match phase {
         StepPhase::Waiting => StepStatus::Waiting,
         StepPhase::Clearing => StepStatus::Clearing,
@@ -37,9 +41,10 @@ fn step_status(phase: StepPhase) -> StepStatus {
     }
 }
 
-fn step_views(state: &State, number: OperationNumber, operation: &Operation) -> Vec<StepView> {
+fn step_views(version: &Version, number: OperationNumber, operation: &Operation) -> Vec<StepView> {
     let planned = operation.planned().zip(&operation.steps);
-    let planned = planned.zip(state.steps_wait_for(number));
+    let now = (version.cluster_time_now(), crate::clock::wall());
+    let planned = planned.zip(version.state.steps_wait_for(number, now));
     let views = planned.map(|(((stage, planned), step), waits_for)| StepView {
         stage: operation.plan.stages[stage].name.clone(),
         step: planned.clone(),
@@ -52,26 +57,101 @@ fn step_views(state: &State, number: OperationNumber, operation: &Operation) -> 
 }
 
 fn view(
-    state: &State,
+    version: &Version,
     (number, operation): (OperationNumber, &Operation),
     each: bool,
 ) -> OperationView {
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     let steps = &operation.steps;
+    let is_cancelled = operation.is_over && operation.progress.is_cancelled;
     OperationView {
         number,
         title: operation.plan.title.clone(),
         by: operation.by.clone(),
         at_ms: operation.at.0,
         status: status(operation),
-        paused: operation.paused.as_ref().map(Text::render),
+        paused: (operation.paused.as_ref().map(Text::render))
+            .or_else(|| is_cancelled.then(|| "it was cancelled".to_owned())),
         steps: count(steps.len()),
         steps_done: count(steps.iter().filter(|step| step.is_over()).count()),
         each: match each {
-            true => step_views(state, number, operation),
+            true => step_views(version, number, operation),
             false => Vec::new(),
         },
     }
+}
+
+fn detail(mut view: OperationView, operation: &Operation) -> OperationDetail {
+    let steps = std::mem::take(&mut view.each)
+        .into_iter()
+        .zip(&operation.steps);
+    let steps = steps.map(|(view, step)| {
+        let record = &step.record;
+        let (began, ended) = (record.began.map(|it| it.0), record.ended.map(|it| it.0));
+        StepDetail::new(
+            view,
+            began,
+            ended,
+            record.stdout.clone(),
+            record.stderr.clone(),
+        )
+    });
+    let progress = &operation.progress;
+    OperationDetail::new(
+        view,
+        progress.pacing.clone(),
+        operation.is_over,
+        progress.is_cancelled,
+        u32::try_from(operation.steps_skipped()).unwrap_or(u32::MAX),
+        progress.excluded.iter().cloned().collect(),
+        steps.collect(),
+    )
+}
+
+fn agent_details(state: &State) -> Vec<AgentDetail> {
+    let has_session = |node: &NodeName| state.node(node).is_some_and(|it| it.session.is_some());
+    let details = state.known_agents().map(|(node, known)| {
+        let view = AgentView {
+            node: node.clone(),
+            labels: known.labels.clone(),
+            commands: known.commands.clone(),
+        };
+        let outage = state.outage_of(node);
+        let is_present = outage != Some(quorate_coord::Outage::NoAgent);
+        let why = outage.map(|it| it.to_string());
+        AgentDetail::new(
+            view,
+            is_present,
+            known.health.clone(),
+            has_session(node),
+            why,
+        )
+    });
+    details.collect()
+}
+
+fn list(version: &Version, wanted: Option<OperationNumber>) -> Result<OperationList, ApiError> {
+    let state = &version.state;
+    let operations = state
+        .operations()
+        .filter(|(number, _)| wanted.is_none_or(|it| it == *number));
+    let operations: Vec<_> = operations
+        .map(|found| view(version, found, wanted.is_some()))
+        .collect();
+    if let Some(number) = wanted.filter(|_| operations.is_empty()) {
+        let message = format!("there is no operation {number}, or no longer");
+        return Err(ApiError::new(ApiErrorKind::UnknownOperation, message));
+    }
+    let agents = state.agents().map(|(node, agent)| AgentView {
+        node: node.clone(),
+        labels: agent.labels.clone(),
+        commands: agent.commands.clone(),
+    });
+    Ok(OperationList {
+        revision: state.revision(),
+        operations,
+        agents: agents.collect(),
+    })
 }
 
 impl ApiState {
@@ -81,10 +161,27 @@ impl ApiState {
         request: StartOperation,
     ) -> Result<OperationStarted, ApiError> {
         let StartOperation { mutation, plan } = request;
-        match self
-            .change(caller, mutation, Command::StartOperation { plan })
-            .await?
-        {
+        self.start(caller, mutation, Command::StartOperation { plan })
+            .await
+    }
+
+    pub(super) async fn start_paced_operation(
+        &self,
+        caller: &Caller,
+        request: StartPacedOperation,
+    ) -> Result<OperationStarted, ApiError> {
+        let start = OperationCommand::Start(Box::new((request.plan, request.pacing)));
+        self.start(caller, request.mutation, Command::Operations(start))
+            .await
+    }
+
+    async fn start(
+        &self,
+        caller: &Caller,
+        mutation: Mutation,
+        command: Command,
+    ) -> Result<OperationStarted, ApiError> {
+        match self.change(caller, mutation, command).await? {
             Reply::OperationStarted { revision, number } => {
                 Ok(OperationStarted { revision, number })
             }
@@ -100,25 +197,107 @@ impl ApiState {
         let version = self
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
-        let state = &version.state;
-        let wanted = |number| request.number.is_none_or(|wanted| wanted == number);
-        let operations = state.operations().filter(|(number, _)| wanted(*number));
-        let each = request.number.is_some();
-        let operations: Vec<_> = operations.map(|found| view(state, found, each)).collect();
-        if let Some(number) = request.number.filter(|_| operations.is_empty()) {
-            let message = format!("there is no operation {number}, or no longer");
-            return Err(ApiError::new(ApiErrorKind::UnknownOperation, message));
+        list(&version, request.number)
+    }
+
+    pub(super) async fn describe_operations(
+        &self,
+        caller: &Caller,
+        request: ListOperations,
+    ) -> Result<OperationDetails, ApiError> {
+        let version = self
+            .read(caller, request.freshness, Action::View, Some(""))
+            .await?;
+        let (list, state) = (list(&version, request.number)?, &version.state);
+        if !state.has_planners() {
+            return Ok(list.into());
         }
-        let agents = state.agents().map(|(node, agent)| AgentView {
-            node: node.clone(),
-            labels: agent.labels.clone(),
-            commands: agent.commands.clone(),
-        });
-        Ok(OperationList {
-            revision: state.revision(),
-            operations,
-            agents: agents.collect(),
-        })
+        let found = state
+            .operations()
+            .filter(|(number, _)| request.number.is_none_or(|it| it == *number));
+        let details =
+            (list.operations.into_iter().zip(found)).map(|(view, (_, it))| detail(view, it));
+        Ok(OperationDetails::new(
+            list.revision,
+            details.collect(),
+            agent_details(state),
+            state.feature_level(),
+        ))
+    }
+
+    pub(super) async fn cancel_operation(
+        &self,
+        caller: &Caller,
+        request: CancelOperation,
+    ) -> Result<Done, ApiError> {
+        let command = Command::Operations(OperationCommand::Cancel(request.number));
+        self.done(caller, request.mutation, command).await
+    }
+
+    pub(super) async fn exclude_node(
+        &self,
+        caller: &Caller,
+        request: ExcludeNode,
+    ) -> Result<Done, ApiError> {
+        let command = Command::Operations(OperationCommand::Exclude(request.number, request.node));
+        self.done(caller, request.mutation, command).await
+    }
+
+    pub(super) async fn forget_agent(
+        &self,
+        caller: &Caller,
+        request: ForgetAgent,
+    ) -> Result<Done, ApiError> {
+        let command = Command::Operations(OperationCommand::Forget(request.node));
+        self.done(caller, request.mutation, command).await
+    }
+
+    pub(super) async fn offer_agent(
+        &self,
+        caller: &Caller,
+        request: OfferAgent,
+    ) -> Result<Done, ApiError> {
+        let offer = OperationCommand::Offer {
+            session: request.session,
+            node: request.agent.node,
+            labels: request.agent.labels,
+            commands: request.agent.commands,
+            health: request.health,
+        };
+        self.done(caller, request.mutation, Command::Operations(offer))
+            .await
+    }
+
+    pub(super) async fn take_orders(
+        &self,
+        caller: &Caller,
+        request: TakeSteps,
+    ) -> Result<AgentOrders, ApiError> {
+        let session = request.session;
+        let version = self.version_for_agent(caller, &request).await?;
+        let orders = version.state.orders_with_records(session.id);
+        let orders =
+            orders.map(|(order, it)| AgentOrder::new(order, it.first_token, it.interruptions > 0));
+        Ok(AgentOrders::new(
+            orders.collect(),
+            version.state.ordered_at(),
+        ))
+    }
+
+    pub(super) async fn end_step(
+        &self,
+        caller: &Caller,
+        request: EndStep,
+    ) -> Result<Done, ApiError> {
+        let end = OperationCommand::EndStep {
+            session: request.session,
+            operation: request.number,
+            step: request.step,
+            attempt: request.attempt,
+            report: Box::new(request.report),
+        };
+        self.done(caller, request.mutation, Command::Operations(end))
+            .await
     }
 
     pub(super) async fn steer_operation(

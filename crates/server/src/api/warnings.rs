@@ -5,6 +5,7 @@ use quorate_coord::ShardHealth;
 use quorate_replica::{PlannerFault, Status};
 use quorate_wire::api::Warning;
 
+use crate::operation_watch::OperationHealth;
 use crate::publish::Version;
 
 pub(super) fn of(status: &Status, version: &Version) -> Vec<Warning> {
@@ -12,6 +13,7 @@ pub(super) fn of(status: &Status, version: &Version) -> Vec<Warning> {
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
         warnings.extend(of_shards(version.shard_health()));
+        warnings.extend(of_operations(OperationHealth::of(&version.state)));
     }
     warnings
 }
@@ -32,6 +34,40 @@ fn of_shards(health: ShardHealth) -> impl Iterator<Item = Warning> {
         Warning::new(
             code,
             format!("{count} {shards} {what}; see `quorate shards list`"),
+        )
+    })
+}
+
+fn of_operations(health: OperationHealth) -> impl Iterator<Item = Warning> {
+    let counts = [
+        (
+            "operations_paused",
+            health.paused,
+            "operation",
+            "paused",
+            "list",
+        ),
+        (
+            "agents_missing",
+            health.agents_missing,
+            "agent",
+            "missing",
+            "agents --all",
+        ),
+        (
+            "nodes_unhealthy",
+            health.nodes_unhealthy,
+            "node",
+            "unhealthy",
+            "agents",
+        ),
+    ];
+    let counts = counts.into_iter().filter(|(_, count, ..)| *count > 0);
+    counts.map(|(code, count, thing, what, verb)| {
+        let are = if count == 1 { " is" } else { "s are" };
+        Warning::new(
+            code,
+            format!("{count} {thing}{are} {what}; see `quorate op {verb}`"),
         )
     })
 }

@@ -31,8 +31,8 @@ fn run(request: &PlanRequest, metrics: &Metrics) -> Planned {
     let begun = Instant::now();
     metrics.planner_busy.set(1.0);
     // A planner works on its own copy of the state, so its panic need not stop the server.
-    let planned =
-        catch_unwind(AssertUnwindSafe(|| request.run())).unwrap_or_else(|_| request.failed());
+    let planned = catch_unwind(AssertUnwindSafe(|| request.run(crate::clock::wall())))
+        .unwrap_or_else(|_| request.failed());
     metrics.planner_busy.set(0.0);
     metrics.planner_seconds.record(begun.elapsed());
     if let Some(plan) = &planned.plan {

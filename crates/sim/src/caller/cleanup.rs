@@ -69,35 +69,47 @@ impl World {
         self.report_step(StepResult::Done).or_else(|| {
             let mut running = state.operations().filter(|(_, it)| !it.is_over);
             running.find_map(|(operation, found)| {
+                let steer = |order| Command::SteerOperation { operation, order };
                 let has_failed = found.steps.iter().any(|it| it.phase == StepPhase::Failed);
-                let order = if has_failed || found.paused.is_some() {
-                    OperationOrder::Retry
-                } else {
-                    unblock(&state, found).filter(|_| self.is_calm_for(GRACE))?
-                };
-                Some(Command::SteerOperation { operation, order })
+                if has_failed || found.paused.is_some() {
+                    return Some(steer(OperationOrder::Retry));
+                }
+                let at = blocked_step(&state, found).filter(|_| self.is_calm_for(GRACE))?;
+                // Level 2 cannot skip a step that has begun, but undoes without waiting.
+                let is_leaderless = matches!(
+                    found.plan.steps().nth(at as usize)?.on,
+                    StepPlace::Leader(_)
+                );
+                Some(steer(match state.has_planners() || is_leaderless {
+                    true => OperationOrder::Skip(at),
+                    false => OperationOrder::Abort,
+                }))
             })
         })
     }
 }
 
-/// The way out for an operation with a step that may rightly wait for ever.
-fn unblock(state: &State, operation: &Operation) -> Option<OperationOrder> {
+/// A step that may rightly wait until its operation's deadline.
+fn blocked_step(state: &State, operation: &Operation) -> Option<u32> {
     let mut steps = (0..).zip(operation.steps.iter().zip(operation.plan.steps()));
-    steps.find_map(|(at, (step, planned))| match (&planned.on, step.phase) {
+    let blocked = steps.find(|(_, (step, planned))| match (&planned.on, step.phase) {
         (StepPlace::Leader(group), StepPhase::Waiting) => {
-            let holder = state.group(group).and_then(|it| it.holder());
-            holder.is_none().then_some(OperationOrder::Skip(at))
+            state.group(group).and_then(|it| it.holder()).is_none()
         }
-        _ if operation.undoes || planned.after == StepCondition::Nothing => None,
-        (StepPlace::Node(node), StepPhase::Waiting) if !operation.plan.limits.may_strand => {
-            may_be_needed(state, node).then_some(OperationOrder::Abort)
+        _ if !state.has_planners()
+            && (operation.undoes || planned.after == StepCondition::Nothing) =>
+        {
+            false
+        }
+        (StepPlace::Node(node), StepPhase::Waiting) => {
+            !operation.plan.limits.may_strand && may_be_needed(state, node)
         }
         (StepPlace::Node(node), StepPhase::Clearing) => {
-            (state.node(node)?.load.tenures > 0).then_some(OperationOrder::Abort)
+            state.node(node).is_some_and(|it| it.load.tenures > 0)
         }
-        _ => None,
-    })
+        _ => false,
+    });
+    blocked.map(|(at, _)| at)
 }
 
 /// Whether one of the node's groups may have too few other contenders.

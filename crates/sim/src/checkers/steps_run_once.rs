@@ -8,7 +8,9 @@ use quorate_coord::{
 };
 use quorate_replica::AppliedEntry;
 use quorate_types::NodeAdmission::Open;
-use quorate_types::{FencingToken, NodeName, OperationNumber, StepCondition, StepResult};
+use quorate_types::{
+    FencingToken, NodeName, OperationNumber, StepCondition, StepPlace, StepResult,
+};
 
 use super::replicas_are_kept::asked;
 use super::{Verdict, Violation};
@@ -91,7 +93,8 @@ fn out_of_turn(
         .find_map(|(at, (step, (stage, planned)))| {
             let began = began(before, number, at, step);
             let is_ordered = step.attempt > old.steps[at].attempt;
-            let drains = planned.after == StepCondition::Drained && !operation.undoes;
+            let drains = planned.after == StepCondition::Drained
+                && (!operation.undoes || before.has_planners());
             let why = if began && old.paused.is_some() && operation.paused.is_some() {
                 "began during a pause"
             } else if began && !operation.undoes && open_stage != Some(stage) {
@@ -183,8 +186,10 @@ impl Steps {
             for (at, (step, planned)) in steps.enumerate() {
                 let began = began(before, number, at, step);
                 if began
-                    && planned.after != StepCondition::Nothing
-                    && !operation.undoes
+                    && match before.has_planners() {
+                        true => matches!(planned.on, StepPlace::Node(_)),
+                        false => planned.after != StepCondition::Nothing && !operation.undoes,
+                    }
                     && !operation.plan.limits.may_strand
                     && let Some(shard) = step
                         .node

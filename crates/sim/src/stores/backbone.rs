@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_coord::{
-    Command, Envelope, Event as Applied, FEATURE_LEVEL_MAX, Outcome, Reply, RequestKey, Restore,
-    SetStep, ShardAction, ShardCommand, State,
+    Command, Envelope, Event as Applied, FEATURE_LEVEL_MAX, Outcome, PlanInput, Reply, RequestKey,
+    Restore, SetStep, ShardAction, ShardCommand, State,
 };
 use quorate_types::{
     ClusterTime, ContractVersion, DriftBound, Phase, Principal, Revision, SessionKey, TenureId,
@@ -189,7 +189,7 @@ impl World {
 
     /// Plans arrive late, and until the calm some are invented.
     fn plan(&mut self) {
-        let plan = self.backbone.state.plan();
+        let plan = self.backbone.state.plan(&PlanInput::default());
         self.backbone.planned = (self.backbone.state.revision(), plan.wake_at);
         let invented = (!self.is_calm() && self.random.u8(..4) == 0).then(|| self.invent());
         let delay_ms = self.delay_ms();

@@ -6,28 +6,8 @@ use quorate_types::{
 };
 use serde::Serialize;
 
+use super::extensible::extensible;
 use super::{Freshness, Mutation, NodeDown, ShardView};
-
-/// Declares a struct that later releases can extend, with a constructor that takes its first
-/// fields.
-macro_rules! extensible {
-    ($(#[$meta:meta])* $name:ident { $($(#[$doc:meta])* $field:ident: $kind:ty,)+ }) => {
-        $(#[$meta])*
-        #[derive(Clone, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
-        pub struct $name {
-            $($(#[$doc])* pub $field: $kind,)+
-        }
-
-        impl $name {
-            /// Builds it from its fields.
-            #[must_use]
-            pub fn new($($field: $kind),+) -> Self {
-                Self { $($field),+ }
-            }
-        }
-    };
-}
 
 /// Messages to a node, including those that [`NodeDown`] has no place for.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -52,7 +52,7 @@ fn step_to(step: OperationStep) -> proto::OperationStep {
     }
 }
 
-fn plan(plan: proto::OperationPlan) -> Decoded<OperationPlan> {
+pub(super) fn plan(plan: proto::OperationPlan) -> Decoded<OperationPlan> {
     let stage = |stage: proto::OperationStage| {
         Ok(OperationStage {
             name: stage.name,
@@ -75,7 +75,7 @@ fn plan(plan: proto::OperationPlan) -> Decoded<OperationPlan> {
     })
 }
 
-fn plan_to(plan: OperationPlan) -> proto::OperationPlan {
+pub(super) fn plan_to(plan: OperationPlan) -> proto::OperationPlan {
     let stage = |stage: OperationStage| proto::OperationStage {
         name: stage.name,
         is_final: stage.is_final,
@@ -146,7 +146,7 @@ fn step_status_to(status: StepStatus) -> i32 {
     status.into()
 }
 
-fn agent(agent: proto::AgentView) -> Decoded<AgentView> {
+pub(super) fn agent(agent: proto::AgentView) -> Decoded<AgentView> {
     Ok(AgentView {
         node: node_name(&agent.node)?,
         labels: agent.labels.into_iter().collect(),
@@ -154,7 +154,7 @@ fn agent(agent: proto::AgentView) -> Decoded<AgentView> {
     })
 }
 
-fn agent_to(agent: AgentView) -> proto::AgentView {
+pub(super) fn agent_to(agent: AgentView) -> proto::AgentView {
     proto::AgentView {
         node: agent.node.to_string(),
         labels: agent.labels.into_iter().collect(),
@@ -162,7 +162,7 @@ fn agent_to(agent: AgentView) -> proto::AgentView {
     }
 }
 
-fn step_view(view: proto::StepView) -> Decoded<StepView> {
+pub(super) fn step_view(view: proto::StepView) -> Decoded<StepView> {
     Ok(StepView {
         stage: view.stage,
         step: step(required(view.step, "step")?)?,
@@ -173,7 +173,7 @@ fn step_view(view: proto::StepView) -> Decoded<StepView> {
     })
 }
 
-fn step_view_to(view: StepView) -> proto::StepView {
+pub(super) fn step_view_to(view: StepView) -> proto::StepView {
     proto::StepView {
         stage: view.stage,
         step: Some(step_to(view.step)),
@@ -184,7 +184,7 @@ fn step_view_to(view: StepView) -> proto::StepView {
     }
 }
 
-fn view(view: proto::OperationView) -> Decoded<OperationView> {
+pub(super) fn view(view: proto::OperationView) -> Decoded<OperationView> {
     let by = Principal::new(&view.by);
     Ok(OperationView {
         number: OperationNumber(view.number),
@@ -199,7 +199,7 @@ fn view(view: proto::OperationView) -> Decoded<OperationView> {
     })
 }
 
-fn view_to(view: OperationView) -> proto::OperationView {
+pub(super) fn view_to(view: OperationView) -> proto::OperationView {
     proto::OperationView {
         number: view.number.0,
         title: view.title,
@@ -210,6 +210,32 @@ fn view_to(view: OperationView) -> proto::OperationView {
         steps: view.steps,
         steps_done: view.steps_done,
         each: view.each.into_iter().map(step_view_to).collect(),
+    }
+}
+
+pub(super) fn order(order: proto::StepOrder) -> StepOrder {
+    StepOrder {
+        operation: OperationNumber(order.operation),
+        step: order.step,
+        attempt: order.attempt,
+        token: FencingToken(order.token),
+        run: order.run,
+        arguments: order.arguments,
+        undoes: order.undoes,
+        is_repeated: order.is_repeated,
+    }
+}
+
+pub(super) fn order_to(order: StepOrder) -> proto::StepOrder {
+    proto::StepOrder {
+        operation: order.operation.0,
+        step: order.step,
+        attempt: order.attempt,
+        token: order.token.0,
+        run: order.run,
+        arguments: order.arguments,
+        undoes: order.undoes,
+        is_repeated: order.is_repeated,
     }
 }
 
@@ -367,16 +393,6 @@ impl From<TakeSteps> for proto::TakeStepsRequest {
 impl TryFrom<proto::TakeStepsReply> for StepOrders {
     type Error = ApiError;
     fn try_from(reply: proto::TakeStepsReply) -> Decoded<Self> {
-        let order = |order: proto::StepOrder| StepOrder {
-            operation: OperationNumber(order.operation),
-            step: order.step,
-            attempt: order.attempt,
-            token: FencingToken(order.token),
-            run: order.run,
-            arguments: order.arguments,
-            undoes: order.undoes,
-            is_repeated: order.is_repeated,
-        };
         Ok(Self {
             orders: reply.orders.into_iter().map(order).collect(),
             revision: Revision(reply.revision),
@@ -386,18 +402,8 @@ impl TryFrom<proto::TakeStepsReply> for StepOrders {
 
 impl From<StepOrders> for proto::TakeStepsReply {
     fn from(reply: StepOrders) -> Self {
-        let order = |order: StepOrder| proto::StepOrder {
-            operation: order.operation.0,
-            step: order.step,
-            attempt: order.attempt,
-            token: order.token.0,
-            run: order.run,
-            arguments: order.arguments,
-            undoes: order.undoes,
-            is_repeated: order.is_repeated,
-        };
         Self {
-            orders: reply.orders.into_iter().map(order).collect(),
+            orders: reply.orders.into_iter().map(order_to).collect(),
             revision: reply.revision.0,
         }
     }

@@ -7,32 +7,14 @@ use super::replica::{key, key_to, position, position_to, report, report_to, rout
 use super::shard::{group_name_or_none, text, view, view_to};
 use super::tenure::{session, session_to};
 use super::{
-    Decoded, all, batch_size, freshness, freshness_to, group_name, mutation, mutation_to,
-    node_name, node_name_or_none,
+    Decoded, all, batch_size, both_ways, freshness, freshness_to, group_name, mutation,
+    mutation_to, node_name, node_name_or_none,
 };
 use crate::api::{
     AcceptLoss, ApiError, BlockedGroup, BlockedList, HostReplicas, ListBlocked, PageShards,
     ReleaseName, ReportReplicas, RequestDone, RouteUpdate, SetHealth, ShardPage, WatchRoutes,
 };
 use crate::proto;
-
-/// Converts a plain type and its message, in both directions.
-macro_rules! both_ways {
-    ($plain:ident, $message:ident, |$from:ident| $decode:expr, |$to:ident| $encode:expr) => {
-        impl TryFrom<proto::$message> for $plain {
-            type Error = ApiError;
-            fn try_from($from: proto::$message) -> Decoded<Self> {
-                Ok($decode)
-            }
-        }
-
-        impl From<$plain> for proto::$message {
-            fn from($to: $plain) -> Self {
-                $encode
-            }
-        }
-    };
-}
 
 both_ways!(
     HostReplicas,

@@ -1423,6 +1423,89 @@ pub struct StepOrder {
     #[prost(bool, tag = "8")]
     pub is_repeated: bool,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OperationPacing {
+    #[prost(uint32, tag = "1")]
+    pub canary: u32,
+    #[prost(uint64, tag = "2")]
+    pub delay_ms: u64,
+    #[prost(bool, tag = "3")]
+    pub leaders_last: bool,
+    #[prost(message, optional, tag = "4")]
+    pub window: ::core::option::Option<MaintenanceWindow>,
+    #[prost(uint64, tag = "5")]
+    pub wait_max_ms: u64,
+    #[prost(string, optional, tag = "6")]
+    pub covers: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MaintenanceWindow {
+    #[prost(uint32, tag = "1")]
+    pub days: u32,
+    #[prost(uint32, tag = "2")]
+    pub opens_minute: u32,
+    #[prost(uint32, tag = "3")]
+    pub minutes: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NodeHealth {
+    #[prost(bool, tag = "1")]
+    pub passes: bool,
+    #[prost(string, tag = "2")]
+    pub problem: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AgentOrder {
+    #[prost(message, optional, tag = "1")]
+    pub order: ::core::option::Option<StepOrder>,
+    #[prost(uint64, tag = "2")]
+    pub first_token: u64,
+    #[prost(bool, tag = "3")]
+    pub is_interrupted: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct OperationDetail {
+    #[prost(message, optional, tag = "1")]
+    pub view: ::core::option::Option<OperationView>,
+    #[prost(message, optional, tag = "2")]
+    pub pacing: ::core::option::Option<OperationPacing>,
+    #[prost(bool, tag = "3")]
+    pub is_over: bool,
+    #[prost(bool, tag = "4")]
+    pub is_cancelled: bool,
+    #[prost(uint32, tag = "5")]
+    pub steps_skipped: u32,
+    #[prost(string, repeated, tag = "6")]
+    pub excluded: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, repeated, tag = "7")]
+    pub each: ::prost::alloc::vec::Vec<StepDetail>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StepDetail {
+    #[prost(message, optional, tag = "1")]
+    pub view: ::core::option::Option<StepView>,
+    #[prost(uint64, tag = "2")]
+    pub began_ms: u64,
+    #[prost(uint64, tag = "3")]
+    pub ended_ms: u64,
+    #[prost(string, tag = "4")]
+    pub stdout: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub stderr: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AgentDetail {
+    #[prost(message, optional, tag = "1")]
+    pub view: ::core::option::Option<AgentView>,
+    #[prost(bool, tag = "2")]
+    pub is_present: bool,
+    #[prost(message, optional, tag = "3")]
+    pub health: ::core::option::Option<NodeHealth>,
+    #[prost(bool, tag = "4")]
+    pub has_session: bool,
+    #[prost(string, tag = "5")]
+    pub unavailable: ::prost::alloc::string::String,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum OperationStatus {
@@ -2636,6 +2719,98 @@ pub struct ReleaseNameRequest {
     #[prost(string, tag = "2")]
     pub node: ::prost::alloc::string::String,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StartPacedOperationRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(message, optional, tag = "2")]
+    pub plan: ::core::option::Option<OperationPlan>,
+    #[prost(message, optional, tag = "3")]
+    pub pacing: ::core::option::Option<OperationPacing>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DescribeOperationsReply {
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub operations: ::prost::alloc::vec::Vec<OperationDetail>,
+    #[prost(message, repeated, tag = "3")]
+    pub agents: ::prost::alloc::vec::Vec<AgentDetail>,
+    #[prost(uint32, tag = "4")]
+    pub feature_level: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CancelOperationRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(uint64, tag = "2")]
+    pub number: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExcludeNodeRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(uint64, tag = "2")]
+    pub number: u64,
+    #[prost(string, tag = "3")]
+    pub node: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ForgetAgentRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct OfferAgentRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(message, optional, tag = "2")]
+    pub session: ::core::option::Option<SessionKey>,
+    #[prost(message, optional, tag = "3")]
+    pub agent: ::core::option::Option<AgentView>,
+    #[prost(message, optional, tag = "4")]
+    pub health: ::core::option::Option<NodeHealth>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TakeOrdersReply {
+    #[prost(message, repeated, tag = "1")]
+    pub orders: ::prost::alloc::vec::Vec<AgentOrder>,
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndStepRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(message, optional, tag = "2")]
+    pub session: ::core::option::Option<SessionKey>,
+    #[prost(uint64, tag = "3")]
+    pub operation: u64,
+    #[prost(uint32, tag = "4")]
+    pub step: u32,
+    #[prost(uint32, tag = "5")]
+    pub attempt: u32,
+    #[prost(string, tag = "9")]
+    pub stdout: ::prost::alloc::string::String,
+    #[prost(string, tag = "10")]
+    pub stderr: ::prost::alloc::string::String,
+    #[prost(oneof = "end_step_request::Outcome", tags = "6, 7, 8")]
+    pub outcome: ::core::option::Option<end_step_request::Outcome>,
+}
+/// Nested message and enum types in `EndStepRequest`.
+pub mod end_step_request {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Outcome {
+        #[prost(bool, tag = "6")]
+        Done(bool),
+        #[prost(string, tag = "7")]
+        Failed(::prost::alloc::string::String),
+        #[prost(string, tag = "8")]
+        NeedsOperator(::prost::alloc::string::String),
+    }
+}
 /// Generated client implementations.
 pub mod quorate_client {
     #![allow(
@@ -3800,6 +3975,191 @@ pub mod quorate_client {
                 .insert(GrpcMethod::new("quorate.v1.Quorate", "ReleaseName"));
             self.inner.unary(req, path, codec).await
         }
+        /// Starts an operation with pacing.
+        pub async fn start_paced_operation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::StartPacedOperationRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::StartOperationReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/StartPacedOperation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "StartPacedOperation"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Operations with times and output, and all known agents.
+        pub async fn describe_operations(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListOperationsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DescribeOperationsReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/DescribeOperations",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "DescribeOperations"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Ends an operation without undoing it. A second call also stops its running steps.
+        pub async fn cancel_operation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CancelOperationRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/CancelOperation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "CancelOperation"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Leaves a node out of an operation, and out of its budget.
+        pub async fn exclude_node(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ExcludeNodeRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ExcludeNode",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ExcludeNode"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Forgets an agent that is gone, or that its node had a session.
+        pub async fn forget_agent(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ForgetAgentRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ForgetAgent",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ForgetAgent"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Offers to run steps on a node, with the node's health. Call it again when either changes.
+        pub async fn offer_agent(
+            &mut self,
+            request: impl tonic::IntoRequest<super::OfferAgentRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/OfferAgent",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "OfferAgent"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// An agent's orders, with their history. Answers once they changed, or after some seconds.
+        pub async fn take_orders(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TakeStepsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TakeOrdersReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/TakeOrders",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "TakeOrders"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Reports how an order ended, with its output.
+        pub async fn end_step(
+            &mut self,
+            request: impl tonic::IntoRequest<super::EndStepRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/EndStep",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "EndStep"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -4106,6 +4466,52 @@ pub mod quorate_server {
         async fn release_name(
             &self,
             request: tonic::Request<super::ReleaseNameRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// Starts an operation with pacing.
+        async fn start_paced_operation(
+            &self,
+            request: tonic::Request<super::StartPacedOperationRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::StartOperationReply>,
+            tonic::Status,
+        >;
+        /// Operations with times and output, and all known agents.
+        async fn describe_operations(
+            &self,
+            request: tonic::Request<super::ListOperationsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DescribeOperationsReply>,
+            tonic::Status,
+        >;
+        /// Ends an operation without undoing it. A second call also stops its running steps.
+        async fn cancel_operation(
+            &self,
+            request: tonic::Request<super::CancelOperationRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// Leaves a node out of an operation, and out of its budget.
+        async fn exclude_node(
+            &self,
+            request: tonic::Request<super::ExcludeNodeRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// Forgets an agent that is gone, or that its node had a session.
+        async fn forget_agent(
+            &self,
+            request: tonic::Request<super::ForgetAgentRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// Offers to run steps on a node, with the node's health. Call it again when either changes.
+        async fn offer_agent(
+            &self,
+            request: tonic::Request<super::OfferAgentRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// An agent's orders, with their history. Answers once they changed, or after some seconds.
+        async fn take_orders(
+            &self,
+            request: tonic::Request<super::TakeStepsRequest>,
+        ) -> std::result::Result<tonic::Response<super::TakeOrdersReply>, tonic::Status>;
+        /// Reports how an order ended, with its output.
+        async fn end_step(
+            &self,
+            request: tonic::Request<super::EndStepRequest>,
         ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
     }
     #[derive(Debug)]
@@ -6224,6 +6630,362 @@ pub mod quorate_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReleaseNameSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/StartPacedOperation" => {
+                    #[allow(non_camel_case_types)]
+                    struct StartPacedOperationSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::StartPacedOperationRequest>
+                    for StartPacedOperationSvc<T> {
+                        type Response = super::StartOperationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StartPacedOperationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::start_paced_operation(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StartPacedOperationSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/DescribeOperations" => {
+                    #[allow(non_camel_case_types)]
+                    struct DescribeOperationsSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ListOperationsRequest>
+                    for DescribeOperationsSvc<T> {
+                        type Response = super::DescribeOperationsReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListOperationsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::describe_operations(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DescribeOperationsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/CancelOperation" => {
+                    #[allow(non_camel_case_types)]
+                    struct CancelOperationSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::CancelOperationRequest>
+                    for CancelOperationSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CancelOperationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::cancel_operation(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CancelOperationSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ExcludeNode" => {
+                    #[allow(non_camel_case_types)]
+                    struct ExcludeNodeSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ExcludeNodeRequest>
+                    for ExcludeNodeSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ExcludeNodeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::exclude_node(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExcludeNodeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ForgetAgent" => {
+                    #[allow(non_camel_case_types)]
+                    struct ForgetAgentSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ForgetAgentRequest>
+                    for ForgetAgentSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ForgetAgentRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::forget_agent(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ForgetAgentSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/OfferAgent" => {
+                    #[allow(non_camel_case_types)]
+                    struct OfferAgentSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::OfferAgentRequest>
+                    for OfferAgentSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::OfferAgentRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::offer_agent(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = OfferAgentSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/TakeOrders" => {
+                    #[allow(non_camel_case_types)]
+                    struct TakeOrdersSvc<T: Quorate>(pub Arc<T>);
+                    impl<T: Quorate> tonic::server::UnaryService<super::TakeStepsRequest>
+                    for TakeOrdersSvc<T> {
+                        type Response = super::TakeOrdersReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TakeStepsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::take_orders(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TakeOrdersSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/EndStep" => {
+                    #[allow(non_camel_case_types)]
+                    struct EndStepSvc<T: Quorate>(pub Arc<T>);
+                    impl<T: Quorate> tonic::server::UnaryService<super::EndStepRequest>
+                    for EndStepSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::EndStepRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::end_step(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EndStepSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,15 +1,16 @@
-//! The steps of each kind of operation.
+//! The steps of each kind of operation, and the mistakes that a plan can have.
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, stream};
+use quorate_client::api::AgentDetail;
 use quorate_client::{
-    Client, GroupName, OperationPlan, OperationStage, OperationStep, StepCondition, StepPlace,
+    Client, GroupName, NodeName, OperationPlan, OperationStage, OperationStep, StepCondition,
+    StepPlace,
 };
+use quorate_types::FeatureLevel;
 
 use crate::exit::{Code, Failure};
-use crate::input;
 
 /// How many groups to ask for at the same time.
 const ASKED_AT_ONCE: usize = 64;
@@ -34,61 +35,203 @@ fn stage(name: &str, steps: Vec<OperationStep>) -> OperationStage {
     }
 }
 
-/// One command on node after node.
+/// Which nodes a rolling operation takes, and in which order.
+pub(crate) struct Rolling<'a> {
+    /// The labels that they have.
+    pub(crate) on: &'a [(String, String)],
+    /// The label whose values are the stages.
+    pub(crate) by: Option<&'a str>,
+    pub(crate) drains: bool,
+    pub(crate) leaders_last: bool,
+}
+
+impl Default for Rolling<'_> {
+    fn default() -> Self {
+        Self {
+            on: &[],
+            by: None,
+            drains: true,
+            leaders_last: false,
+        }
+    }
+}
+
+/// One command on node after node, including those whose agent is away.
 pub(crate) async fn rolling(
     client: &Client,
-    on: &[(String, String)],
-    drains: bool,
+    rolling: &Rolling<'_>,
     command: &[String],
 ) -> anyhow::Result<OperationPlan> {
     let [run, arguments @ ..] = command else {
         return Err(Failure::usage("no command to run").into());
     };
-    let agents = client.list_operations(None).await?.agents;
-    let has = |labels: &BTreeMap<String, String>| {
-        let mut wanted = on.iter();
-        wanted.all(|(name, value)| labels.get(name) == Some(value))
-    };
-    let fitting: Vec<_> = agents.into_iter().filter(|it| has(&it.labels)).collect();
-    if fitting.is_empty() {
+    let mut agents = client.describe_operations(None).await?.agents;
+    agents.retain(|it| {
+        (rolling.on.iter()).all(|(name, value)| it.view.labels.get(name) == Some(value))
+    });
+    if agents.is_empty() {
         let what = "no agent works on a node with these labels".to_owned();
         return Err(nothing(
             what,
             "`quorate op agents` lists them; `quorate agent` starts one",
         ));
     }
-    if let Some(agent) = fitting.iter().find(|agent| !agent.commands.contains(run)) {
-        let what = format!("the agent of node {} knows no `{run}`", agent.node);
-        return Err(nothing(
-            what,
-            "add it to the agent's file, and start the agent again",
-        ));
+    let mut stages: BTreeMap<String, Vec<OperationStep>> = BTreeMap::new();
+    for agent in &agents {
+        let name = match rolling.by {
+            Some(label) => format!("{label}={}", label_of(agent, label)?),
+            None => run.clone(),
+        };
+        stages.entry(name).or_default().push(OperationStep {
+            on: StepPlace::Node(agent.view.node.clone()),
+            run: run.clone(),
+            arguments: arguments.to_vec(),
+            after: match rolling.drains {
+                true => StepCondition::Drained,
+                false => StepCondition::Nothing,
+            },
+        });
     }
-    let steps = fitting.into_iter().map(|agent| OperationStep {
-        on: StepPlace::Node(agent.node),
-        run: run.clone(),
-        arguments: arguments.to_vec(),
-        after: match drains {
-            true => StepCondition::Drained,
-            false => StepCondition::Nothing,
-        },
-    });
-    Ok(plan(
-        format!("rolling {run}"),
-        vec![stage(run, steps.collect())],
-    ))
+    let mut stages: Vec<_> = stages
+        .into_iter()
+        .map(|(name, steps)| stage(&name, steps))
+        .collect();
+    if rolling.leaders_last {
+        // Within a stage the servers choose, by who leads at that time.
+        let nodes = client.list_nodes().await?.nodes.into_iter();
+        let led: BTreeMap<_, _> = nodes
+            .map(|it| (StepPlace::Node(it.spec.name), it.tenures))
+            .collect();
+        stages.sort_by_key(|stage| {
+            stage
+                .steps
+                .iter()
+                .filter_map(|it| led.get(&it.on))
+                .sum::<u32>()
+        });
+    }
+    Ok(plan(format!("rolling {run}"), stages))
 }
 
-/// Refuses commands that no agent knows: their steps would wait for good.
-async fn check_known(client: &Client, commands: &[&str]) -> anyhow::Result<()> {
-    let agents = client.list_operations(None).await?.agents;
-    let is_known = |command: &str| agents.iter().any(|it| it.commands.contains(command));
-    match commands.iter().find(|command| !is_known(command)) {
-        None => Ok(()),
-        Some(unknown) => Err(nothing(
-            format!("no agent knows `{unknown}`"),
-            "`quorate op agents` lists what they know",
+fn label_of<'a>(agent: &'a AgentDetail, label: &str) -> anyhow::Result<&'a String> {
+    agent.view.labels.get(label).ok_or_else(|| {
+        let what = format!(
+            "the agent of node {} has no label `{label}`",
+            agent.view.node
+        );
+        nothing(what, "`quorate op agents --all` lists the labels")
+    })
+}
+
+/// Refuses a plan that could never finish, and warns of what may be a mistake. Returns the servers'
+/// feature level.
+pub(super) async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Result<FeatureLevel> {
+    let found = client.describe_operations(None).await?;
+    let agents: BTreeMap<_, _> = found.agents.iter().map(|it| (&it.view.node, it)).collect();
+    let commands: BTreeSet<_> = agents.values().flat_map(|it| &it.view.commands).collect();
+    let hint = "`quorate op agents --all` lists the agents and their commands";
+    let (mut used, mut undrained) = (BTreeMap::new(), BTreeSet::new());
+    for step in plan.steps() {
+        let run = &step.run;
+        match &step.on {
+            StepPlace::Leader(_) if commands.contains(run) => {}
+            StepPlace::Leader(_) => return Err(nothing(format!("no agent knows `{run}`"), hint)),
+            StepPlace::Node(node) => {
+                let agent = agents.get(node);
+                let agent = agent
+                    .ok_or_else(|| nothing(format!("no agent is known on node {node}"), hint))?;
+                // An agent that is away may return with another file.
+                if agent.is_present && !agent.view.commands.contains(run) {
+                    let what = format!("the agent of node {node} knows no `{run}`");
+                    return Err(nothing(
+                        what,
+                        "add it to the agent's file, and send the agent SIGHUP",
+                    ));
+                }
+                if step.after == StepCondition::Drained
+                    && !agent.has_session
+                    && agent.unavailable.is_none()
+                {
+                    undrained.insert(node);
+                }
+                used.insert(node, *agent);
+            }
+        }
+    }
+    check_groups(client, plan).await?;
+    if let Some((label, _)) = &plan.limits.per_label
+        && !(agents.values()).any(|it| {
+            it.view.labels.contains_key(label)
+                && (used.is_empty() || used.contains_key(&it.view.node))
+        })
+    {
+        return Err(nothing(
+            format!("no agent of this operation has the label `{label}`"),
+            "`quorate op agents --all` lists the labels",
+        ));
+    }
+    let down = used.values().filter(|it| it.unavailable.is_some());
+    warn(
+        down.map(|it| &it.view.node),
+        "unavailable",
+        "see `quorate op agents --all`, `op exclude` and `op forget`",
+    );
+    if found.feature_level.0 >= 3 {
+        warn(
+            undrained.into_iter(),
+            "not drained, because no process has a session by that name",
+            "compare `quorate node list`, or pass `--no-drain`",
+        );
+    }
+    Ok(found.feature_level)
+}
+
+fn warn<'a>(nodes: impl Iterator<Item = &'a NodeName>, what: &str, way_out: &str) {
+    let nodes: Vec<_> = nodes.map(NodeName::as_str).collect();
+    let more = if nodes.len() > 5 {
+        format!(" and {} more", nodes.len() - 5)
+    } else {
+        String::new()
+    };
+    if !nodes.is_empty() {
+        eprintln!(
+            "warning: {what}: {}{more}; {way_out}",
+            nodes[..nodes.len().min(5)].join(", ")
+        );
+    }
+}
+
+async fn check_groups(client: &Client, plan: &OperationPlan) -> anyhow::Result<()> {
+    let named = plan.steps().flat_map(|step| {
+        let led = match &step.on {
+            StepPlace::Leader(group) => Some(group),
+            StepPlace::Node(_) => None,
+        };
+        let followed = match &step.after {
+            StepCondition::Follows(group) => Some(group),
+            StepCondition::Nothing | StepCondition::Drained => None,
+        };
+        led.into_iter().chain(followed)
+    });
+    let mut named: BTreeSet<_> = named.collect();
+    let (Some(first), Some(last)) = (named.first(), named.last()) else {
+        return Ok(());
+    };
+    let same = first
+        .as_str()
+        .chars()
+        .zip(last.as_str().chars())
+        .take_while(|(a, b)| a == b);
+    let prefix: String = same.map(|(a, _)| a).collect();
+    for group in client.list_all_groups(&prefix).await?.groups {
+        named.remove(&group.state.name);
+    }
+    match named.first() {
+        Some(group) => Err(nothing(
+            format!("group `{group}` does not exist"),
+            "`quorate group list` lists them",
         )),
+        None => Ok(()),
     }
 }
 
@@ -108,7 +251,6 @@ pub(crate) async fn compact(
     prefix: &str,
     command: &str,
 ) -> anyhow::Result<OperationPlan> {
-    check_known(client, &[command]).await?;
     let groups = stream::iter(groups(client, prefix).await?);
     let groups = groups.map(|group| async move { (client.get_group(&group).await, group) });
     let mut groups = groups.buffered(ASKED_AT_ONCE);
@@ -146,7 +288,6 @@ pub(crate) async fn migrate(
     by: Option<GroupName>,
     [expand, backfill, contract]: [&String; 3],
 ) -> anyhow::Result<OperationPlan> {
-    check_known(client, &[expand, backfill, contract]).await?;
     let groups = groups(client, prefix).await?;
     let by = by.unwrap_or_else(|| groups[0].clone());
     let on_leader = |group: &GroupName, run: &str, arguments: Vec<String>| OperationStep {
@@ -165,16 +306,4 @@ pub(crate) async fn migrate(
         last,
     ];
     Ok(plan(format!("migrate {prefix}"), stages))
-}
-
-/// A plan that somebody wrote.
-pub(super) fn read(path: &Path) -> anyhow::Result<OperationPlan> {
-    let wrong = |why: String| Failure::usage(format!("`{}`: {why}", path.display()));
-    let text = input::read_text(path).map_err(|error| wrong(error.to_string()))?;
-    let is_json = text.trim_start().starts_with('{');
-    let plan = match is_json {
-        true => serde_json::from_str(&text).map_err(|error| error.to_string()),
-        false => toml::from_str(&text).map_err(|error| error.to_string()),
-    };
-    Ok(plan.map_err(wrong)?)
 }

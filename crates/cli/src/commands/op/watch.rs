@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_client::OperationNumber;
-use quorate_client::api::{OperationStatus, OperationView, StepStatus, StepView};
+use quorate_client::api::{OperationDetail, OperationStatus, StepDetail, StepStatus, StepView};
 use serde::Serialize;
 use tokio::time::sleep;
 
-use super::{find, summary, words};
+use super::show::{plain, summary};
+use super::{find, words};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::output::{self, Format};
@@ -20,7 +21,7 @@ const INTERVAL: Duration = Duration::from_millis(300);
 struct Changed<'a> {
     number: usize,
     #[serde(flatten)]
-    step: &'a StepView,
+    step: &'a StepDetail,
 }
 
 /// What a step does, in one line.
@@ -32,7 +33,7 @@ fn news(step: &StepView) -> Option<String> {
         StepStatus::Clearing => "hands over what it leads".to_owned(),
         StepStatus::Running if step.said.is_empty() => format!("runs {command}"),
         StepStatus::Running => format!("runs {command}: {}", step.said),
-        StepStatus::Returning => "is to come back".to_owned(),
+        StepStatus::Returning => step.said.trim_start_matches("its node ").to_owned(),
         StepStatus::Done => format!("has done {command}"),
         StepStatus::Failed => format!("failed at {command}: {}", step.said),
         StepStatus::Undone => format!("has undone {command}"),
@@ -41,17 +42,18 @@ fn news(step: &StepView) -> Option<String> {
 }
 
 /// What the first waiting step waits for, if no step is under way.
-fn wait(operation: &OperationView) -> Option<(usize, String)> {
+fn wait(operation: &OperationDetail) -> Option<(usize, String)> {
     let is_busy = |step: &StepView| {
         matches!(
             step.status,
             StepStatus::Clearing | StepStatus::Running | StepStatus::Returning
         )
     };
-    let mut steps = operation.each.iter().enumerate();
+    let views = || operation.each.iter().map(|it| &it.view);
+    let mut steps = views().enumerate();
     let first = steps.find(|(_, it)| it.status == StepStatus::Waiting && !it.said.is_empty());
-    let is_idle = !operation.each.iter().any(is_busy);
-    let (at, step) = first.filter(|_| is_idle && operation.status == OperationStatus::Running)?;
+    let is_idle = !views().any(is_busy);
+    let (at, step) = first.filter(|_| is_idle && operation.view.paused.is_none())?;
     Some((at, format!("waits: {}", step.said)))
 }
 
@@ -60,15 +62,15 @@ pub(super) async fn run(context: &Context, number: OperationNumber) -> anyhow::R
     let client = context.client()?;
     let mut told: BTreeMap<usize, String> = BTreeMap::new();
     loop {
-        let operation = find(&client, number).await?;
+        let mut operation = find(&client, number).await?;
         let steps = operation.each.iter().enumerate();
-        let changes = steps.filter_map(|(at, step)| Some((at, news(step)?)));
+        let changes = steps.filter_map(|(at, step)| Some((at, news(&step.view)?)));
         for (at, news) in changes.chain(wait(&operation)).collect::<Vec<_>>() {
             if told.get(&at) == Some(&news) {
                 continue;
             }
             match context.format() {
-                Format::Table => output::line(format!("step {at}: {news}"))?,
+                Format::Table => output::line(plain(&format!("step {at}: {news}")))?,
                 Format::Json => output::json_line(&Changed {
                     number: at,
                     step: &operation.each[at],
@@ -77,25 +79,23 @@ pub(super) async fn run(context: &Context, number: OperationNumber) -> anyhow::R
             told.insert(at, news);
         }
         if matches!(
-            operation.status,
+            operation.view.status,
             OperationStatus::Running | OperationStatus::Undoing
         ) {
             sleep(INTERVAL).await;
             continue;
         }
         let summary = summary(&operation);
+        operation.each.clear();
         match context.format() {
             Format::Table => output::line(&summary)?,
-            Format::Json => output::json_line(&OperationView {
-                each: Vec::new(),
-                ..operation.clone()
-            })?,
+            Format::Json => output::json_line(&operation)?,
         }
-        return match operation.status {
+        return match operation.view.status {
             OperationStatus::Done => Ok(0),
-            OperationStatus::Paused => Err(Failure::new(Code::Failed, "it waits for a decision")
+            OperationStatus::Paused if !operation.is_over => Err(Failure::new(Code::Failed, "it waits for a decision")
                 .with_hint(format!(
-                    "`quorate op resume {number}`, `retry`, `skip` or `abort`, then watch again"
+                    "`quorate op show {number}`; then `resume`, `retry`, `skip`, `exclude`, `abort` or `cancel`"
                 ))
                 .into()),
             _ => Ok(Code::Failed as u8),

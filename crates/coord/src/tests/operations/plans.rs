@@ -80,7 +80,7 @@ fn declined_handover_for_a_step_is_asked_for_again_later() {
         .world
         .report_done(store.nodes[0], "a", Report::Declined);
     store.world.check("a", Phase::Active, Some(store.nodes[0]));
-    let due = store.world.state.plan().wake_at.unwrap();
+    let due = store.world.plan().wake_at.unwrap();
     store.world.advance(due.ms_since(store.world.now));
     store.hand_over();
     assert_eq!(store.order().0, store.agents[0]);

@@ -75,7 +75,7 @@ fn replica_is_not_retired_unless_the_others_can_lead_when_the_plan_is_applied() 
     assert!(fleet.assigns(&["a2", "b1"]) && fleet.steps("a2", ReplicaStep::Load));
     assert!(!fleet.steps("a1", ReplicaStep::Retire) && !fleet.steps("a1", ReplicaStep::Remove));
     fleet.react();
-    assert_eq!(fleet.world.state.plan().actions, 1, "it would retire a1");
+    assert_eq!(fleet.world.plan().actions, 1, "it would retire a1");
     fleet.lose("a2");
     assert!(!fleet.steps("a1", ReplicaStep::Retire));
     assert!(!fleet.takes(ShardAction::ForgetHost { node: node("a2") }));
@@ -207,7 +207,7 @@ fn order_survives_a_plan_that_did_not_see_it_and_a_restart() {
     let mut fleet = Fleet::new(&["a1", "a2", "b1"], 4);
     fleet.world.plans = false;
     done(&fleet.steer(ShardOrder::Fill { node: node("a1") }));
-    let late = fleet.world.state.plan();
+    let late = fleet.world.plan();
     done(&fleet.steer(ShardOrder::Drain { node: node("a1") }));
     for command in late.commands {
         done(&fleet.world.apply(command));

@@ -1,0 +1,197 @@
+//! The agents, and what they show about their nodes' availability.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use quorate_text::Quantity;
+use quorate_types::{ClusterTime, NodeHealth, NodeName, Principal, SessionId, SessionKey};
+use serde::{Deserialize, Serialize};
+
+use super::WORDS_MAX;
+use super::reports::head;
+use crate::access::owners::Name;
+use crate::command::validate;
+use crate::context::Context;
+use crate::reply::{Outcome, Rejection};
+use crate::state::State;
+
+/// Most agents that are remembered. Beyond that, the one that left first is forgotten.
+const KNOWN_AGENTS_MAX: usize = 10_000;
+
+/// A process that carries out steps on a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Agent {
+    /// Its session.
+    pub session: SessionId,
+    /// Labels of the node, by which steps are spread.
+    pub labels: BTreeMap<String, String>,
+    /// The names of the commands that it knows.
+    pub commands: BTreeSet<String>,
+}
+
+/// What is remembered of a node's agent, also after its session.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownAgent {
+    /// The labels that it offered last.
+    pub labels: BTreeMap<String, String>,
+    /// The commands that it offered last.
+    pub commands: BTreeSet<String>,
+    /// The last result of its health command.
+    pub health: NodeHealth,
+    /// A session of its node has ended, so the node is down while it has none.
+    pub(super) expects_session: bool,
+    left_at: Option<ClusterTime>,
+}
+
+/// Why a node is down, apart from steps. Never stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outage<'a> {
+    /// Its agent has no session.
+    NoAgent,
+    /// Its health command fails, with this output.
+    Unhealthy(&'a str),
+    /// Its service has lost its session.
+    NoSession,
+}
+
+impl State {
+    /// The agents, by the node that they work on.
+    pub fn agents(&self) -> impl Iterator<Item = (&NodeName, &Agent)> {
+        self.operations.agents.iter()
+    }
+
+    /// The agents, including those that are away. Empty below feature level 3.
+    pub fn known_agents(&self) -> impl Iterator<Item = (&NodeName, &KnownAgent)> {
+        self.operations.known_agents.iter()
+    }
+
+    /// Why a node is down, if it is.
+    #[must_use]
+    pub fn outage_of(&self, node: &NodeName) -> Option<Outage<'_>> {
+        if !self.operations.agents.contains_key(node) {
+            return Some(Outage::NoAgent);
+        }
+        let known = self.operations.known_agents.get(node)?;
+        if let NodeHealth::Failing(problem) = &known.health {
+            return Some(Outage::Unhealthy(problem));
+        }
+        (known.expects_session && self.session_of(node).is_none()).then_some(Outage::NoSession)
+    }
+
+    pub(super) fn session_of(&self, node: &NodeName) -> Option<SessionId> {
+        self.node(node)?.session
+    }
+
+    /// A node's agent, unless its session is revoked.
+    pub(super) fn trusted_agent(&self, node: &NodeName) -> Option<&Agent> {
+        let agent = self.operations.agents.get(node)?;
+        (!self.session(agent.session)?.revoked).then_some(agent)
+    }
+
+    pub(crate) fn offer_steps(
+        &mut self,
+        cx: &mut Context<'_>,
+        by: &Principal,
+        (session, node): (SessionKey, &NodeName),
+        (labels, commands): (&BTreeMap<String, String>, &BTreeSet<String>),
+        health: &NodeHealth,
+    ) -> Outcome {
+        let name = Name::Agent(node.clone());
+        self.check_owner(&name, by)?;
+        self.unrevoked(session)?;
+        validate::at_most(Quantity::AgentCommands, commands.len(), WORDS_MAX)?;
+        let before = self.operations.agents.get(node);
+        if let Some(other) = before.filter(|agent| agent.session != session.id) {
+            return Err(Rejection::NodeLive {
+                node: node.clone(),
+                session: other.session,
+            });
+        }
+        let agent = Agent {
+            session: session.id,
+            labels: labels.clone(),
+            commands: commands.clone(),
+        };
+        let health = match health {
+            NodeHealth::Failing(problem) => NodeHealth::Failing(head(problem)),
+            other => other.clone(),
+        };
+        let known = self.operations.known_agents.get(node);
+        if before != Some(&agent) || known.is_some_and(|it| it.health != health) {
+            // A session works on one node.
+            self.remove_agent(session.id);
+            self.remember_agent(node, &agent, health);
+            let store = Arc::make_mut(&mut self.operations);
+            Arc::make_mut(&mut store.agents).insert(node.clone(), agent);
+            self.touch_operations(cx);
+        }
+        self.claim_name(name, by);
+        Self::done()
+    }
+
+    pub(super) fn remember_agent(&mut self, node: &NodeName, agent: &Agent, health: NodeHealth) {
+        if !self.has_planners() {
+            return;
+        }
+        let all = &mut Arc::make_mut(&mut self.operations).known_agents;
+        if all.len() >= KNOWN_AGENTS_MAX && !all.contains_key(node) {
+            let away = all
+                .iter()
+                .filter_map(|(node, it)| Some((it.left_at?, node)));
+            if let Some(first) = away.min().map(|(_, node)| node.clone()) {
+                all.remove(&first);
+            }
+        }
+        let known = KnownAgent {
+            labels: agent.labels.clone(),
+            commands: agent.commands.clone(),
+            health,
+            expects_session: all.get(node).is_some_and(|it| it.expects_session),
+            left_at: None,
+        };
+        all.insert(node.clone(), known);
+    }
+
+    /// Removes a session's agent, and returns its node.
+    fn remove_agent(&mut self, session: SessionId) -> Option<NodeName> {
+        let (node, _) = self.agents().find(|(_, agent)| agent.session == session)?;
+        let (node, now) = (node.clone(), self.cluster_time);
+        let store = Arc::make_mut(&mut self.operations);
+        Arc::make_mut(&mut store.agents).remove(&node);
+        if let Some(known) = store.known_agents.get_mut(&node) {
+            known.left_at = Some(now);
+        }
+        Some(node)
+    }
+
+    /// A session has ended. It may have been an agent's, a node's, or both.
+    pub(crate) fn note_session_end(
+        &mut self,
+        cx: &mut Context<'_>,
+        session: SessionId,
+        node: Option<&NodeName>,
+    ) {
+        if let Some(node) = self.remove_agent(session) {
+            self.renew_name(Name::Agent(node));
+            self.touch_operations(cx);
+        }
+        if let Some(node) = node.filter(|it| self.operations.known_agents.contains_key(*it)) {
+            Arc::make_mut(&mut self.operations).known_agents[node].expects_session = true;
+        }
+    }
+
+    /// Forgets an agent that is away. Of a present one, forgets that its node had a session.
+    pub(super) fn forget_agent(&mut self, cx: &mut Context<'_>, node: &NodeName) -> Outcome {
+        if !self.operations.known_agents.contains_key(node) {
+            return Err(Rejection::UnknownNode { node: node.clone() });
+        }
+        let store = Arc::make_mut(&mut self.operations);
+        if store.agents.contains_key(node) {
+            store.known_agents[node].expects_session = false;
+        } else {
+            store.known_agents.remove(node);
+        }
+        self.touch_operations(cx);
+        Self::done()
+    }
+}

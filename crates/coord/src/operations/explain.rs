@@ -1,0 +1,136 @@
+//! Tells people what steps wait for. Nothing here is stored.
+
+use std::fmt;
+
+use quorate_types::{ClusterTime, NodeName, OperationNumber, WallTime};
+
+use super::agents::Outage;
+use super::budget::{DisruptionBudget, Gate, Obstacle, Unavailable};
+use super::reports::INTERRUPTIONS_MAX;
+use super::scheduler::Hold;
+use super::{Step, StepPhase};
+use crate::state::State;
+
+impl fmt::Display for Outage<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoAgent => f.write_str("its agent is away"),
+            Self::Unhealthy(problem) => write!(f, "its health command fails: {problem}"),
+            Self::NoSession => f.write_str("its service has no session"),
+        }
+    }
+}
+
+impl State {
+    /// What each step of an operation waits for, given the current times.
+    #[must_use]
+    pub fn steps_wait_for(
+        &self,
+        number: OperationNumber,
+        (now, wall): (ClusterTime, WallTime),
+    ) -> Vec<Option<String>> {
+        let Some(operation) = self.operations.operations.get(&number) else {
+            return Vec::new();
+        };
+        let mut budget = DisruptionBudget::new(self, number, Gate::Begin);
+        let (stage, _) = operation.current_stage();
+        let steps = operation.plan.steps().zip(&operation.steps).enumerate();
+        let waits = steps.map(|(at, (planned, step))| match step.phase {
+            StepPhase::Clearing => Some("its node hands over what it leads".into()),
+            StepPhase::Returning => Some(self.explain_return(step)),
+            StepPhase::Failed if step.record.interruptions >= INTERRUPTIONS_MAX => Some(format!(
+                "its agent was lost {INTERRUPTIONS_MAX} times while it ran; look whether it took effect"
+            )),
+            StepPhase::Waiting if !stage.contains(&at) => Some(match operation.undoes {
+                true => "the stage after it is not undone".into(),
+                false => "the stage before is not done".into(),
+            }),
+            StepPhase::Waiting => match budget.admit(planned) {
+                Err(obstacle) => Some(explain_obstacle(obstacle, &budget)),
+                Ok(_) => (self.hold_of(operation, at, wall)).map(|it| explain_hold(it, step, now)),
+            },
+            _ => None,
+        });
+        waits.collect()
+    }
+
+    fn explain_return(&self, step: &Step) -> String {
+        let outage = step.node.as_ref().and_then(|it| self.outage_of(it));
+        match outage {
+            Some(outage) => format!("its node is to come back: {outage}"),
+            None if self.session_in_doubt(step).is_some() => {
+                "its node is to come back: its session has not been heard since the step".into()
+            }
+            None => "its node is to come back".into(),
+        }
+    }
+}
+
+fn explain_hold(hold: Hold, step: &Step, now: ClusterTime) -> String {
+    let seconds = |until: ClusterTime| until.ms_since(now).div_ceil(1_000);
+    match hold {
+        Hold::Retry(until) => format!("next try in {} s, after: {}", seconds(until), step.said),
+        Hold::Delay(until) => format!("the delay between steps ends in {} s", seconds(until)),
+        Hold::Window(ms) => format!(
+            "the maintenance window opens in {} min",
+            ms.div_ceil(60_000)
+        ),
+        Hold::Canary => "the canary comes first".into(),
+    }
+}
+
+fn explain_unavailable(node: &NodeName, why: Unavailable<'_>) -> String {
+    match why {
+        Unavailable::Busy(by) => format!("{node:?} (operation {by} works on it)"),
+        Unavailable::Unsettled(by) => {
+            format!("{node:?} (a step of operation {by} failed or was interrupted there)")
+        }
+        // The output of a health command would be repeated for each step.
+        Unavailable::Down(Outage::Unhealthy(_)) => format!("{node:?} (its health command fails)"),
+        Unavailable::Down(outage) => format!("{node:?} ({outage})"),
+    }
+}
+
+fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> String {
+    match obstacle {
+        Obstacle::NoLeader(group) => format!("nobody leads group {group:?}"),
+        Obstacle::NoAgent(node) => format!("no agent works on node {node:?}"),
+        Obstacle::UnknownCommand(node, run) => {
+            format!("the agent of node {node:?} knows no {run:?}")
+        }
+        Obstacle::NodeBusy(node, other) => format!("operation {other} works on node {node:?}"),
+        Obstacle::Exhausted(own) => {
+            let others = || {
+                budget
+                    .unavailable()
+                    .iter()
+                    .filter(|(node, _)| **node != own)
+            };
+            let named = others()
+                .take(2)
+                .map(|(node, why)| explain_unavailable(node, *why));
+            let named = named.collect::<Vec<_>>().join(", ");
+            match others().count() {
+                ..=2 => format!("unavailable: {named}"),
+                count => format!("unavailable: {named}, and {} more", count - 2),
+            }
+        }
+        Obstacle::OtherBudget(other) => {
+            format!("operation {other} runs a step, and allows no more")
+        }
+        Obstacle::LabelExhausted(label, value) => {
+            format!(
+                "a node with {label}={} is unavailable",
+                value.unwrap_or("-")
+            )
+        }
+        Obstacle::Strands {
+            group, needed: 1, ..
+        } => format!("group {group:?} would have no other contender"),
+        Obstacle::Strands {
+            group,
+            needed,
+            able,
+        } => format!("shard {group:?} needs {needed} others that can lead, and has {able}"),
+    }
+}

@@ -1,0 +1,160 @@
+//! How a step takes leadership from its node, and lets the node lead again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_types::{
+    GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
+};
+
+use super::Operation;
+use crate::context::Context;
+use crate::groups::group::Group;
+use crate::state::State;
+
+impl State {
+    /// Has the node of a step that begins hand over what it must.
+    pub(super) fn take_leadership(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+        at: usize,
+        node: &NodeName,
+    ) {
+        match self.operations.operations[&number]
+            .planned_at(at)
+            .after
+            .clone()
+        {
+            StepCondition::Nothing => {}
+            StepCondition::Drained => {
+                let admission = self.node(node).map(|it| it.admission);
+                if let Some(before) = admission.filter(|it| *it != NodeAdmission::Draining) {
+                    let mut step = self.step_mut(number, at);
+                    step.drained = true;
+                    step.record.was_cordoned = before == NodeAdmission::Cordoned;
+                    drop(step);
+                    self.admit_node(cx, node, NodeAdmission::Draining)
+                        .expect("a known node can be drained");
+                }
+            }
+            StepCondition::Follows(group) => {
+                if self.held_by(&group, node).is_some() {
+                    // A group that cannot move keeps the step waiting.
+                    let _ = self.transfer(cx, &group, None, TransferMode::Handover);
+                }
+            }
+        }
+    }
+
+    pub(super) fn has_handed_over(&self, condition: &StepCondition, node: &NodeName) -> bool {
+        match condition {
+            StepCondition::Nothing => true,
+            StepCondition::Drained => self.node(node).is_none_or(|it| it.load.tenures == 0),
+            StepCondition::Follows(group) => self.held_by(group, node).is_none(),
+        }
+    }
+
+    pub(super) fn held_by(&self, group: &GroupName, node: &NodeName) -> Option<&Group> {
+        let group = self.group(group)?;
+        (group.tenure.as_ref()?.node.as_ref() == Some(node)).then_some(group)
+    }
+
+    /// The group that a clearing step waits for, if no handover of it is pending: the holder
+    /// declined, or was elected again before the step was ordered.
+    pub(super) fn stalled_handover(&self, operation: &Operation, at: usize) -> Option<&Group> {
+        let StepCondition::Follows(group) = &operation.planned_at(at).after else {
+            return None;
+        };
+        let group = self.held_by(group, operation.steps[at].node.as_ref()?)?;
+        (operation.paused.is_none() && group.phase == Phase::Active && group.pending.is_none())
+            .then_some(group)
+    }
+
+    /// Whether a node that a step needs drained may lead: it had no session when the step began, or
+    /// an operator has opened it.
+    pub(super) fn lacks_drain(&self, operation: &Operation, at: usize) -> bool {
+        let node = operation.steps[at]
+            .node
+            .as_ref()
+            .and_then(|it| self.node(it));
+        operation.planned_at(at).after == StepCondition::Drained
+            && node.is_some_and(|it| it.admission != NodeAdmission::Draining)
+    }
+
+    /// Ends the drain of a step's node, if the step began it.
+    pub(super) fn give_back(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) {
+        let mut step = self.step_mut(number, at);
+        let (node, drained) = (step.node.clone(), std::mem::take(&mut step.drained));
+        let was_cordoned = std::mem::take(&mut step.record.was_cordoned);
+        drop(step);
+        let Some(node) = node.filter(|_| drained) else {
+            return;
+        };
+        // Another operation's step may count on this drain.
+        let heir = self.running_operations().find_map(|(number, operation)| {
+            let (at, _) = operation.steps.under_way().find(|(at, step)| {
+                step.node.as_ref() == Some(&node)
+                    && operation.planned_at(*at).after == StepCondition::Drained
+            })?;
+            Some((number, at))
+        });
+        match heir.filter(|_| self.has_planners()) {
+            Some((number, at)) => {
+                let mut step = self.step_mut(number, at);
+                (step.drained, step.record.was_cordoned) = (true, was_cordoned);
+            }
+            None if was_cordoned => self.end_drain(cx, &node, NodeAdmission::Cordoned),
+            None => self.reopen(cx, &node),
+        }
+    }
+
+    /// Lets a node that was drained for a step be elected again.
+    pub(super) fn reopen(&mut self, cx: &mut Context<'_>, node: &NodeName) {
+        self.end_drain(cx, node, NodeAdmission::Open);
+    }
+
+    fn end_drain(&mut self, cx: &mut Context<'_>, node: &NodeName, admission: NodeAdmission) {
+        if (self.node(node)).is_some_and(|it| it.admission == NodeAdmission::Draining) {
+            let admitted = self.admit_node(cx, node, admission);
+            admitted.expect("a known node can be admitted");
+        }
+    }
+
+    /// An operator decides about a node: steps that drained it do not open it again.
+    pub(crate) fn keep_admission(&mut self, node: &NodeName) {
+        let drained = self.operations().flat_map(|(number, operation)| {
+            let here = operation
+                .steps
+                .drained()
+                .filter(|(_, step)| step.node.as_ref() == Some(node));
+            here.map(move |(at, _)| (number, at))
+        });
+        for (number, at) in drained.collect::<Vec<_>>() {
+            self.step_mut(number, at).drained = false;
+        }
+    }
+
+    /// Whether a step that is under way needs this node to follow in this group.
+    pub(crate) fn is_barred(&self, node: &NodeName, group: &GroupName) -> bool {
+        self.operations.barred.get(node) == Some(group)
+    }
+
+    /// Derives the bars from the steps, and has the groups whose bars changed settled.
+    pub(super) fn update_bars(&mut self, cx: &mut Context<'_>) {
+        let mut barred = BTreeMap::new();
+        for (_, operation) in self.running_operations() {
+            for (at, step) in operation.steps.under_way() {
+                if let StepCondition::Follows(group) = &operation.planned_at(at).after {
+                    barred.extend(step.node.clone().map(|node| (node, group.clone())));
+                }
+            }
+        }
+        if barred != self.operations.barred {
+            let groups = barred.values().chain(self.operations.barred.values());
+            cx.dirty
+                .extend(groups.filter_map(|name| self.group_id(name)));
+            Arc::make_mut(&mut self.operations).barred = barred;
+        }
+    }
+}

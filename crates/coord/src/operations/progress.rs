@@ -1,0 +1,165 @@
+//! What feature level 3 keeps about operations. Released structs cannot grow, so a snapshot stores
+//! it after them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_types::{
+    ClusterTime, FencingToken, GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing,
+    SessionId, StepPlace, WallTime,
+};
+use serde::{Deserialize, Serialize};
+
+use super::agents::KnownAgent;
+use super::{OperationStore, StepPhase};
+use crate::command::Envelope;
+use crate::context::Context;
+use crate::state::State;
+
+/// The history of one step.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepRecord {
+    /// When it first began.
+    pub began: Option<WallTime>,
+    /// When its last attempt ended.
+    pub ended: Option<WallTime>,
+    /// The end of the last attempt's standard output.
+    pub stdout: String,
+    /// The end of its standard error.
+    pub stderr: String,
+    /// The token of its first order on its node. Undoing starts anew.
+    pub first_token: FencingToken,
+    /// Orders since the last report that ended with their agent's session.
+    pub interruptions: u32,
+    /// It was ordered, and its node was not seen back since. So the node may be down.
+    pub(super) is_unsettled: bool,
+    /// It has failed for good since its last order, and an operator has it tried again or undone.
+    pub(super) had_failed: bool,
+    pub(super) reported_at: ClusterTime,
+    /// The node's session at the last report. It outlasts its process by a TTL, so it proves
+    /// nothing until the leader has heard it again.
+    pub(super) old_session: Option<SessionId>,
+    /// Its node was cordoned before the step drained it.
+    pub(super) was_cordoned: bool,
+}
+
+/// An operation's pacing, and what operators decided about it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperationProgress {
+    /// When it may take its next node.
+    pub pacing: OperationPacing,
+    /// It ends once its running steps have.
+    pub is_cancelled: bool,
+    /// Nodes that do not count against its budget.
+    pub excluded: BTreeSet<NodeName>,
+    /// The positions of the steps that began before the pause for the canary.
+    pub(super) canaries: BTreeSet<u32>,
+    pub(super) is_canary_over: bool,
+    /// When a step last advanced, or an operator decided something.
+    pub(super) advanced_at: ClusterTime,
+    pub(super) finished_at: Option<ClusterTime>,
+}
+
+/// The stored form, in the order of the operations and their steps.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Level3Part {
+    operations: Vec<(OperationProgress, Vec<StepRecord>)>,
+    known_agents: Vec<(NodeName, KnownAgent)>,
+    clocks: (ClusterTime, WallTime),
+    barred: Vec<(NodeName, GroupName)>,
+}
+
+impl OperationStore {
+    pub(crate) fn level3_part(&self) -> Level3Part {
+        let operations = self.operations.values().map(|operation| {
+            let records = operation.steps.iter().map(|step| step.record.clone());
+            (operation.progress.clone(), records.collect())
+        });
+        Level3Part {
+            operations: operations.collect(),
+            known_agents: self.known_agents.clone().into_iter().collect(),
+            clocks: self.clocks,
+            barred: self.barred.clone().into_iter().collect(),
+        }
+    }
+
+    pub(crate) fn load_level3_part(&mut self, part: Level3Part) -> Result<(), &'static str> {
+        let stored = part.operations.iter().map(|(_, records)| records.len());
+        if !stored.eq(self.operations.values().map(|it| it.steps.len())) {
+            return Err("the records of steps do not match the operations");
+        }
+        for (operation, (progress, records)) in self.operations.values_mut().zip(part.operations) {
+            if progress.canaries.last() >= Some(&(records.len() as u32)) {
+                return Err("a canary is no step");
+            }
+            let operation = Arc::make_mut(operation);
+            operation.progress = progress;
+            for (at, record) in records.into_iter().enumerate() {
+                operation.steps.edit(at).record = record;
+            }
+        }
+        self.known_agents = part.known_agents.into_iter().collect();
+        self.clocks = part.clocks;
+        self.barred = part.barred.into_iter().collect();
+        Ok(())
+    }
+}
+
+impl State {
+    /// Takes over the operations and agents of level 2, once, when the level rises.
+    pub(crate) fn adopt_operations(&mut self, cx: &mut Context<'_>) {
+        for (node, agent) in Arc::clone(&self.operations.agents).iter() {
+            self.remember_agent(node, agent, NodeHealth::Unchecked);
+        }
+        let running: Vec<_> = self
+            .running_operations()
+            .map(|(number, _)| number)
+            .collect();
+        for number in running {
+            let operation = Arc::clone(&self.operations.operations[&number]);
+            for (at, (step, planned)) in operation
+                .steps
+                .iter()
+                .zip(operation.plan.steps())
+                .enumerate()
+            {
+                if step.attempt == 0 || step.is_over() || matches!(planned.on, StepPlace::Leader(_))
+                {
+                    continue;
+                }
+                let session = step.node.as_ref().and_then(|it| self.node(it)?.session);
+                let now = self.cluster_time;
+                let record = &mut self.step_mut(number, at).record;
+                (record.is_unsettled, record.old_session) = (true, session);
+                record.reported_at = now;
+                // Level 2 does not say whether a waiting step failed or lost its agent.
+                record.interruptions = u32::from(
+                    step.phase == StepPhase::Waiting && step.failed == 0 && !operation.undoes,
+                );
+            }
+            self.note_advance(cx, number);
+        }
+    }
+
+    /// The leader's own entries have no wall time, so times of steps are derived from this one.
+    pub(super) fn note_clocks(&mut self, envelope: &Envelope) {
+        if self.has_planners() && envelope.wall > WallTime::default() {
+            Arc::make_mut(&mut self.operations).clocks = (self.cluster_time, envelope.wall);
+        }
+    }
+
+    pub(super) fn estimated_wall(&self) -> Option<WallTime> {
+        let (then, wall) = self.operations.clocks;
+        let since_ms = self.cluster_time.ms_since(then);
+        (wall > WallTime::default()).then(|| WallTime(wall.0.saturating_add(since_ms)))
+    }
+
+    /// Restarts the operation's deadline, and wakes its agents.
+    pub(super) fn note_advance(&mut self, cx: &mut Context<'_>, number: OperationNumber) {
+        let (now, has_planners) = (self.cluster_time, self.has_planners());
+        if has_planners && let Ok(operation) = self.operation_mut(number) {
+            operation.progress.advanced_at = now;
+        }
+        self.touch_operations(cx);
+    }
+}

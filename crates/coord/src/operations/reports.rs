@@ -1,0 +1,246 @@
+//! The orders that agents have, their reports, and orders that are taken back.
+
+use quorate_record::Change;
+use quorate_text::{Message, StepEnd};
+use quorate_types::{
+    OperationNumber, SessionId, SessionKey, StepCondition, StepOrder, StepOutcome, StepReport,
+    StepResult,
+};
+
+use super::budget::may_restart;
+use super::progress::StepRecord;
+use super::{Operation, StepPhase};
+use crate::command::Envelope;
+use crate::context::Context;
+use crate::reply::{Outcome, Rejection};
+use crate::state::State;
+
+/// Most bytes that are kept of each text from an agent.
+const TEXT_BYTES_MAX: usize = 512;
+/// Larger operations keep only the output of failed attempts, because the state is in memory.
+const STEPS_WITH_OUTPUT_MAX: usize = 1_000;
+/// A step fails after losing this many agents in a row: it may be what takes them down.
+pub(super) const INTERRUPTIONS_MAX: u32 = 3;
+
+/// An order: the operation, the step's position, and the attempt.
+type OrderKey = (OperationNumber, u32, u32);
+
+pub(super) fn head(text: &str) -> String {
+    text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned()
+}
+
+fn tail(text: &str) -> String {
+    text[text.ceil_char_boundary(text.len().saturating_sub(TEXT_BYTES_MAX))..].to_owned()
+}
+
+impl State {
+    /// What a session's agent is to do, with each step's history.
+    pub fn orders_with_records(
+        &self,
+        session: SessionId,
+    ) -> impl Iterator<Item = (StepOrder, &StepRecord)> {
+        self.running_operations()
+            .flat_map(move |(number, operation)| {
+                operation.steps.under_way().filter_map(move |(at, step)| {
+                    let StepPhase::Ordered {
+                        session: by,
+                        token,
+                        undoes,
+                    } = step.phase
+                    else {
+                        return None;
+                    };
+                    let planned = (by == session).then(|| operation.planned_at(at))?;
+                    let order = StepOrder {
+                        operation: number,
+                        step: u32::try_from(at).expect("at most STEPS_MAX"),
+                        attempt: step.attempt,
+                        token,
+                        run: planned.run.clone(),
+                        arguments: planned.arguments.clone(),
+                        undoes,
+                        is_repeated: step.attempt > 1,
+                    };
+                    Some((order, &step.record))
+                })
+            })
+    }
+
+    /// What a session's agent is to do.
+    #[must_use]
+    pub fn orders_for(&self, session: SessionId) -> Vec<StepOrder> {
+        let orders = self.orders_with_records(session);
+        orders.map(|(order, _)| order).collect()
+    }
+
+    /// Checks that a session has this order.
+    fn check_order(
+        &mut self,
+        session: SessionKey,
+        (number, at, attempt): OrderKey,
+    ) -> Result<(), Rejection> {
+        self.unrevoked(session)?;
+        let step = self.operation_mut(number)?.steps.get(at as usize);
+        let step = step.filter(|step| {
+            step.attempt == attempt
+                && matches!(step.phase, StepPhase::Ordered { session: by, .. } if by == session.id)
+        });
+        step.map(drop).ok_or(Rejection::StaleStep {
+            operation: number,
+            step: at,
+        })
+    }
+
+    pub(crate) fn report_step(
+        &mut self,
+        cx: &mut Context<'_>,
+        envelope: &Envelope,
+        session: SessionKey,
+        order: OrderKey,
+        result: &StepResult,
+    ) -> Outcome {
+        let outcome = match result {
+            StepResult::Running(said) => {
+                self.check_order(session, order)?;
+                self.step_mut(order.0, order.1 as usize).said = head(said);
+                cx.changed = true;
+                return Self::done();
+            }
+            StepResult::Done => StepOutcome::Done,
+            StepResult::Failed(why) => StepOutcome::Failed(why.clone()),
+        };
+        self.end_step(cx, envelope, session, order, &outcome.into())
+    }
+
+    pub(super) fn end_step(
+        &mut self,
+        cx: &mut Context<'_>,
+        envelope: &Envelope,
+        session: SessionKey,
+        order: OrderKey,
+        report: &StepReport,
+    ) -> Outcome {
+        self.check_order(session, order)?;
+        self.note_clocks(envelope);
+        let (number, at) = (order.0, order.1 as usize);
+        let operation = &self.operations.operations[&number];
+        let (tries, title) = (operation.plan.limits.tries, operation.plan.title.clone());
+        let is_small = operation.steps.len() <= STEPS_WITH_OUTPUT_MAX;
+        let (undoes, has_planners) = (operation.undoes, self.has_planners());
+        let (now, wall) = (self.cluster_time, self.estimated_wall());
+        let old_session = operation.steps[at]
+            .node
+            .as_ref()
+            .and_then(|it| self.session_of(it));
+        // A process that is its own agent proves with its report that it lives.
+        let old_session =
+            old_session.filter(|it| may_restart(operation.planned_at(at)) && *it != session.id);
+        let mut step = self.step_mut(number, at);
+        let end = match &report.outcome {
+            StepOutcome::Done => {
+                step.said = String::new();
+                // Level 2 does not wait for a node after an undo.
+                step.phase = if undoes && !has_planners {
+                    StepPhase::Undone
+                } else {
+                    StepPhase::Returning
+                };
+                if undoes {
+                    StepEnd::Undone
+                } else {
+                    StepEnd::Done
+                }
+            }
+            StepOutcome::Failed(why) | StepOutcome::NeedsOperator(why) => {
+                step.said = head(why);
+                step.failed += 1;
+                let may_retry =
+                    step.failed < tries && matches!(report.outcome, StepOutcome::Failed(_));
+                step.phase = if may_retry {
+                    StepPhase::Waiting
+                } else {
+                    StepPhase::Failed
+                };
+                StepEnd::Failed(step.said.clone())
+            }
+        };
+        if has_planners {
+            let keeps_output = is_small || report.outcome != StepOutcome::Done;
+            let kept = |text| {
+                if keeps_output {
+                    tail(text)
+                } else {
+                    String::new()
+                }
+            };
+            let record = &mut step.record;
+            (record.stdout, record.stderr) = (kept(&report.stdout), kept(&report.stderr));
+            (record.ended, record.reported_at, record.interruptions) = (wall, now, 0);
+            record.old_session = old_session;
+        }
+        let (node, phase) = (step.node.clone(), step.phase);
+        drop(step);
+        if phase == StepPhase::Undone {
+            self.give_back(cx, number, at);
+        }
+        self.skip_if_cancelled(cx, number, at);
+        cx.notes.steps.push(Change::Step {
+            operation: number,
+            node: node.clone(),
+            what: Message::StepEnded {
+                operation: number,
+                title,
+                step: order.1,
+                node,
+                end,
+            }
+            .into(),
+        });
+        self.note_advance(cx, number);
+        Self::done()
+    }
+
+    /// Takes orders back from agents whose session ended, or whose node's role in the step's group
+    /// changed. This cannot wait for the scheduler: a deposed leader's report must not count.
+    pub(crate) fn revoke_stale_orders(&mut self, cx: &mut Context<'_>) {
+        if !cx.drives && cx.moved.is_empty() {
+            return;
+        }
+        let mut stale = Vec::new();
+        for (number, operation) in self.running_operations() {
+            for (at, step) in operation.steps.under_way() {
+                if let StepPhase::Ordered { session, .. } = step.phase {
+                    // A revoked agent may work until its session is over.
+                    let is_interrupted = self.session(session).is_none();
+                    if is_interrupted || !self.is_in_place(operation, at) {
+                        stale.push((number, at, is_interrupted));
+                    }
+                }
+            }
+        }
+        for (number, at, is_interrupted) in stale {
+            let mut step = self.step_mut(number, at);
+            step.record.interruptions += u32::from(is_interrupted);
+            let has_failed = step.record.interruptions >= INTERRUPTIONS_MAX;
+            step.phase = if has_failed {
+                StepPhase::Failed
+            } else {
+                StepPhase::Waiting
+            };
+            drop(step);
+            self.skip_if_cancelled(cx, number, at);
+            self.note_advance(cx, number);
+        }
+        if std::mem::take(&mut cx.drives) {
+            self.update_bars(cx);
+        }
+    }
+
+    /// Whether a step's node leads the group that it has to lead, and not one that it must follow.
+    /// A barred node is still elected if only it has the newest data.
+    pub(super) fn is_in_place(&self, operation: &Operation, at: usize) -> bool {
+        let (planned, node) = (operation.planned_at(at), operation.steps[at].node.as_ref());
+        self.node_of_step(planned).ok() == node
+            && !matches!((&planned.after, node), (StepCondition::Follows(group), Some(node)) if self.held_by(group, node).is_some())
+    }
+}

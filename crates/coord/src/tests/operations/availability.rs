@@ -1,0 +1,239 @@
+//! What counts against the budget, when a node is back, and the ways out.
+
+use quorate_types::{NodeHealth, StepOutcome};
+
+use super::*;
+
+impl Store {
+    fn set_health(&mut self, at: usize, health: NodeHealth) {
+        let offer = OperationCommand::Offer {
+            session: self.agents[at],
+            node: node(NODES[at]),
+            labels: [("service".to_owned(), "db".to_owned())].into(),
+            commands: ["restart".to_owned()].into(),
+            health,
+        };
+        self.command(offer).unwrap();
+    }
+
+    fn roll(&mut self) -> OperationNumber {
+        self.start(plan(vec![NODES.map(restart).to_vec()]))
+    }
+
+    fn admission(&self, name: &str) -> NodeAdmission {
+        self.world.state.node(&node(name)).unwrap().admission
+    }
+}
+
+#[test]
+fn session_of_a_killed_process_does_not_show_that_its_node_is_back() {
+    let mut store = Store::new();
+    let number = store.roll();
+    store.world.silent.push(store.nodes[0].id);
+    store.finish();
+    store.world.advance(5_000);
+    assert_eq!(
+        store.phases(number)[..2],
+        [StepPhase::Returning, StepPhase::Waiting]
+    );
+    store.world.expire(&store.nodes[..1]);
+    store.world.advance(600_000);
+    assert_eq!(
+        store.paused(number).unwrap(),
+        "it made no progress for 600 s"
+    );
+    store.steer(number, OperationOrder::Skip(0)).unwrap();
+    assert_eq!(store.finish(), 1);
+}
+
+#[test]
+fn unhealthy_node_of_the_same_service_counts_although_the_plan_omits_it() {
+    let mut store = Store::new();
+    store.set_health(0, NodeHealth::Passing);
+    store.set_health(2, NodeHealth::Failing("refused".into()));
+    let number = store.start(plan(vec![vec![restart("n1")]]));
+    assert_eq!(
+        store.waits(number, 0),
+        "unavailable: \"n3\" (its health command fails)"
+    );
+    store
+        .command(OperationCommand::Exclude(number, node("n3")))
+        .unwrap();
+    assert_eq!(store.finish(), 0);
+}
+
+#[test]
+fn node_that_fails_during_a_handover_stops_the_order_and_ends_the_drain() {
+    let mut store = Store::new();
+    let number = store.roll();
+    assert_eq!(store.phases(number)[0], StepPhase::Clearing);
+    store.world.expire(&store.agents[2..]);
+    store.hand_over();
+    assert_eq!(
+        (store.orders(), store.admission("n1")),
+        (vec![], NodeAdmission::Open)
+    );
+}
+
+#[test]
+fn failed_step_keeps_its_node_unavailable_for_all_operations_until_its_health_passes() {
+    let mut store = Store::new();
+    let mut first = plan(vec![NODES.map(restart).to_vec()]);
+    (first.limits.tries, first.limits.failures) = (1, 2);
+    let first = store.start(first);
+    store.fail();
+    assert_eq!(store.paused(first).unwrap(), "step 0 failed on n1");
+    store.start(plan(vec![vec![restart("n2")], vec![restart("n1")]]));
+    assert_eq!(store.orders(), []);
+    store.set_health(0, NodeHealth::Passing);
+    assert_eq!(store.finish(), 0);
+}
+
+#[test]
+fn failed_step_that_ends_its_stage_pauses_the_operation() {
+    let mut store = Store::new();
+    let on = |name| {
+        step(
+            StepPlace::Leader(group(name)),
+            "expand",
+            StepCondition::Nothing,
+        )
+    };
+    let mut migration = plan(vec![vec![on("a"), on("b")], vec![on("a")]]);
+    (migration.limits.tries, migration.limits.failures) = (1, 1);
+    let number = store.start(migration);
+    store
+        .report(&store.order(), StepResult::Failed("no".into()))
+        .unwrap();
+    assert_eq!(store.finish(), 1);
+    assert!(store.paused(number).unwrap().starts_with("step 0 failed"));
+}
+
+#[test]
+fn cordoned_leader_is_drained_and_cordoned_again() {
+    let mut store = Store::new();
+    let (node, admission) = (node("n1"), NodeAdmission::Cordoned);
+    store
+        .world
+        .apply(Command::AdmitNode { node, admission })
+        .unwrap();
+    store.roll();
+    assert_eq!(store.finish(), 0);
+    assert_eq!(store.admission("n1"), NodeAdmission::Cordoned);
+}
+
+#[test]
+fn step_that_takes_its_agent_down_is_not_ordered_without_end() {
+    let mut store = Store::new();
+    let number = store.roll();
+    store.hand_over();
+    for lost in 0..3 {
+        let (_, record) = store
+            .world
+            .state
+            .orders_with_records(store.agents[0].id)
+            .next()
+            .unwrap();
+        assert_eq!(record.interruptions, lost);
+        store.world.expire(&store.agents[..1]);
+        store.agents[0] = store.agent("n1");
+    }
+    assert_eq!(store.phases(number)[0], StepPhase::Failed);
+    store.steer(number, OperationOrder::Retry).unwrap();
+    let (session, order) = store.order();
+    let end = OperationCommand::EndStep {
+        session,
+        operation: number,
+        step: 0,
+        attempt: order.attempt,
+        report: Box::new(StepOutcome::NeedsOperator("unknown".into()).into()),
+    };
+    store.command(end).unwrap();
+    assert_eq!(store.phases(number)[0], StepPhase::Failed);
+}
+
+#[test]
+fn cancel_lets_the_running_step_finish_unless_it_is_repeated() {
+    for times in [1, 2] {
+        let mut store = Store::new();
+        let number = store.roll();
+        store.hand_over();
+        for _ in 0..times {
+            store.command(OperationCommand::Cancel(number)).unwrap();
+        }
+        if times == 1 {
+            assert!(store.steer(number, OperationOrder::Abort).is_err());
+            store.finish();
+        }
+        let first = if times == 1 {
+            StepPhase::Done
+        } else {
+            StepPhase::Skipped
+        };
+        assert_eq!(
+            store.phases(number),
+            [first, StepPhase::Skipped, StepPhase::Skipped]
+        );
+        assert!(store.is_over(number));
+        assert_eq!(store.admission("n1"), NodeAdmission::Open);
+    }
+}
+
+#[test]
+fn drain_of_a_name_that_never_returns_ends_with_its_session() {
+    let mut store = Store::new();
+    let mut spec = node_spec("host-4711");
+    spec.labels
+        .insert(quorate_types::EPHEMERAL_LABEL.into(), "true".into());
+    let (node, admission) = (spec.name.clone(), NodeAdmission::Draining);
+    let session = store.world.open_spec(spec);
+    store
+        .world
+        .apply(Command::AdmitNode { node, admission })
+        .unwrap();
+    store.world.expire(&[session]);
+    assert_eq!(store.world.state.nodes().count(), NODES.len());
+}
+
+#[test]
+fn step_without_a_drain_spares_the_last_able_contender_but_may_restart_the_only_one() {
+    let mut store = Store::new();
+    store.world.create("alone", plain());
+    store.world.contend(store.nodes[0], "alone");
+    let (node_name, admission) = (node("n2"), NodeAdmission::Cordoned);
+    store
+        .world
+        .apply(Command::AdmitNode {
+            node: node_name,
+            admission,
+        })
+        .unwrap();
+    store.set_health(2, NodeHealth::Failing("refused".into()));
+    let in_place = step(
+        StepPlace::Node(node("n1")),
+        "restart",
+        StepCondition::Nothing,
+    );
+    let number = store.start(plan(vec![vec![in_place]]));
+    assert_eq!(
+        store.waits(number, 0),
+        "group \"a\" would have no other contender"
+    );
+    store.set_health(2, NodeHealth::Passing);
+    assert_eq!(store.finish(), 0);
+}
+
+#[test]
+fn failed_nodes_that_are_healthy_do_not_block_each_others_retry() {
+    let mut store = Store::new();
+    (0..3).for_each(|at| store.set_health(at, NodeHealth::Passing));
+    let mut two = plan(vec![vec![restart("n2"), restart("n3")]]);
+    (two.limits.tries, two.limits.failures) = (1, 2);
+    let number = store.start(two);
+    store
+        .report(&store.order(), StepResult::Failed("no".into()))
+        .unwrap();
+    store.fail();
+    store.steer(number, OperationOrder::Retry).unwrap();
+    assert_eq!([store.finish(), store.finish()], [0, 1]);
+}

@@ -1,0 +1,333 @@
+//! A host with a service and an agent. A restart kills the service, whose session lingers, and is
+//! reported before the service is back.
+
+use std::collections::BTreeSet;
+
+use quorate_coord::{Command, NodeSpec, OperationCommand, Reply};
+use quorate_types::{
+    ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Phase, Report,
+    SessionKey, StepOrder, StepOutcome,
+};
+
+use super::{TICK_MS, TTL_MS, World, broken, groups};
+use crate::checkers::Verdict;
+
+const HEALTH_INTERVAL_MS: u64 = 500;
+/// A failure that is younger need not be known: a TTL, and the ticks around it.
+const DETECTION_MS: u64 = TTL_MS + 3 * TICK_MS;
+
+/// A service that is really down.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Downtime {
+    /// From when operations have to know.
+    known_from_ms: u64,
+    until_ms: u64,
+}
+
+#[derive(Debug)]
+struct Agent {
+    session: SessionKey,
+    offered: Option<NodeHealth>,
+    /// The order that it works on, and when the command ends.
+    running: Option<(StepOrder, u64)>,
+}
+
+#[derive(Debug)]
+pub(super) struct Host {
+    pub(super) name: NodeName,
+    pub(super) zone: &'static str,
+    down: Option<Downtime>,
+    session: Option<SessionKey>,
+    agent: Option<Agent>,
+    agent_down_until_ms: u64,
+    pub(super) is_gone: bool,
+    /// The steps whose effect is on its disk.
+    pub(super) effects: BTreeSet<(OperationNumber, u32)>,
+}
+
+impl Host {
+    pub(super) fn new(index: usize) -> Self {
+        Self {
+            name: NodeName::new(&format!("n{index}")).expect("a short name"),
+            zone: ["a", "b"][index % 2],
+            down: None,
+            session: None,
+            agent: None,
+            agent_down_until_ms: 0,
+            is_gone: false,
+            effects: BTreeSet::new(),
+        }
+    }
+
+    /// An operator has dropped a step, so the servers have to find out about the service anew.
+    pub(super) fn forget_cause(&mut self, now_ms: u64) {
+        if let Some(down) = &mut self.down {
+            down.known_from_ms = now_ms + DETECTION_MS;
+        }
+    }
+}
+
+impl World {
+    pub(super) fn tick_host(&mut self, at: usize) -> Verdict {
+        let now_ms = self.now_ms;
+        if self.strikes(400) {
+            let until_ms = now_ms + self.random.u64(..8_000);
+            self.stop_service(at, now_ms + DETECTION_MS, until_ms);
+        }
+        let is_lost = self.strikes(8_000);
+        if is_lost || self.strikes(400) {
+            self.trace(|| format!("n{at} loses its agent; for good: {is_lost}"));
+            if self.hosts[at]
+                .agent
+                .take()
+                .is_some_and(|it| it.running.is_some())
+            {
+                self.count("steps interrupted");
+            }
+            self.hosts[at].agent_down_until_ms = now_ms + self.random.u64(..6_000);
+        }
+        if is_lost {
+            self.hosts[at].is_gone = true;
+            self.stop_service(at, now_ms + DETECTION_MS, u64::MAX);
+        }
+        if self.hosts[at].is_gone {
+            return Ok(());
+        }
+        self.tick_service(at);
+        self.tick_agent(at)
+    }
+
+    fn stop_service(&mut self, at: usize, known_from_ms: u64, until_ms: u64) {
+        self.trace(|| format!("n{at} is down until {until_ms}"));
+        let host = &mut self.hosts[at];
+        let known_from_ms = host
+            .down
+            .map_or(known_from_ms, |it| it.known_from_ms.min(known_from_ms));
+        (host.down, host.session) = (
+            Some(Downtime {
+                known_from_ms,
+                until_ms,
+            }),
+            None,
+        );
+    }
+
+    fn open(&mut self, node: Option<NodeSpec>) -> Option<SessionKey> {
+        let Ok(Reply::SessionOpened { session, .. }) = self.apply(Command::OpenSession {
+            ttl_ms: TTL_MS,
+            node,
+        }) else {
+            return None;
+        };
+        self.heard_ms.insert(session, self.now_ms);
+        Some(session)
+    }
+
+    fn keep_alive(&mut self, session: SessionKey) {
+        if self.heard_ms[&session] + TTL_MS / 3 <= self.now_ms {
+            self.heard_ms.insert(session, self.now_ms);
+        }
+    }
+
+    fn tick_service(&mut self, at: usize) {
+        let host = &self.hosts[at];
+        if host.down.is_some_and(|it| it.until_ms > self.now_ms) {
+            return;
+        }
+        if self.has_sessions && host.session.is_none() {
+            let node = NodeSpec {
+                name: host.name.clone(),
+                labels: Default::default(),
+                weight: 1,
+                max_tenures: 0,
+                max_preparing: 0,
+                contract_min: ContractVersion(1),
+                contract_max: ContractVersion(1),
+            };
+            // It serves only once the old session has ended, and it has a new one.
+            let Some(session) = self.open(Some(node)) else {
+                return;
+            };
+            // The first host takes back whatever it may.
+            let spec = ContenderSpec {
+                priority: i32::from(at == 0),
+                ..ContenderSpec::default()
+            };
+            let groups = groups().map(|name| (name, spec.clone())).to_vec();
+            self.apply(Command::Contend { session, groups })
+                .expect("a live session");
+            self.hosts[at].session = Some(session);
+        }
+        self.hosts[at].down = None;
+        let Some(session) = self.hosts[at].session else {
+            return;
+        };
+        self.keep_alive(session);
+        let asked = self
+            .state
+            .groups_held(session.id)
+            .filter(|it| it.phase == Phase::Draining);
+        let reports: Vec<_> = asked
+            .filter_map(|it| Some((it.tenure_key()?, Report::Released { position: None })))
+            .collect();
+        // A slow handover leaves time for another host to fail.
+        if !reports.is_empty() && self.random.u8(..12) == 0 {
+            self.apply(Command::Report { session, reports })
+                .expect("a live session");
+        }
+    }
+
+    /// Offers the agent with the service's present health, if that is news.
+    fn offer(&mut self, at: usize) {
+        let host = &self.hosts[at];
+        let agent = host.agent.as_ref().expect("it runs");
+        let health = match host.down {
+            _ if !self.has_health => NodeHealth::Unchecked,
+            Some(_) => NodeHealth::Failing("down".into()),
+            None => NodeHealth::Passing,
+        };
+        if agent.offered.as_ref() == Some(&health) {
+            return;
+        }
+        let labels = [("service", "db"), ("zone", host.zone)];
+        let offer = OperationCommand::Offer {
+            session: agent.session,
+            node: host.name.clone(),
+            labels: labels
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into(),
+            commands: ["restart", "compact"].map(str::to_owned).into(),
+            health: health.clone(),
+        };
+        let offered = self.apply(Command::Operations(offer)).ok().map(|_| health);
+        self.hosts[at].agent.as_mut().expect("it runs").offered = offered;
+    }
+
+    fn tick_agent(&mut self, at: usize) -> Verdict {
+        if self.hosts[at].agent.is_none() && self.hosts[at].agent_down_until_ms <= self.now_ms {
+            let session = self.open(None).expect("any client may open one");
+            self.hosts[at].agent = Some(Agent {
+                session,
+                offered: None,
+                running: None,
+            });
+        }
+        let Some(agent) = &mut self.hosts[at].agent else {
+            return Ok(());
+        };
+        let (session, running) = (agent.session, agent.running.take());
+        if agent.offered.is_none() || self.now_ms.is_multiple_of(HEALTH_INTERVAL_MS) {
+            self.offer(at);
+        }
+        self.keep_alive(session);
+        let Some(order) = self.state.orders_for(session.id).pop() else {
+            return Ok(());
+        };
+        let ends_ms = match running.filter(|(old, _)| *old == order) {
+            Some((_, ends_ms)) => ends_ms,
+            None => {
+                self.begin_command(at, &order)?;
+                self.now_ms + self.random.u64(..1_500)
+            }
+        };
+        if order.run == "compact" && self.leads(at, &order.arguments) {
+            return broken(
+                "steps_spare_leaders",
+                format!("n{at} leads during {order:?}"),
+            );
+        }
+        if ends_ms > self.now_ms {
+            self.hosts[at].agent.as_mut().expect("it runs").running = Some((order, ends_ms));
+        } else {
+            self.end_command(at, session, &order);
+        }
+        Ok(())
+    }
+
+    /// Whether a host leads one of these groups, or any if there are none.
+    fn leads(&self, at: usize, names: &[String]) -> bool {
+        let mut held = self.hosts[at]
+            .session
+            .into_iter()
+            .flat_map(|it| self.state.groups_held(it.id));
+        held.any(|it| names.is_empty() || names.iter().any(|name| name == it.key.name.as_str()))
+    }
+
+    fn begin_command(&mut self, at: usize, order: &StepOrder) -> Verdict {
+        if order.run == "compact" {
+            self.count("compactions");
+            return Ok(());
+        }
+        if self.hosts[at].down.is_none() {
+            self.check_budget(at, order)?;
+        }
+        let until_ms = self.now_ms + self.random.u64(TICK_MS..4_000);
+        self.stop_service(at, self.now_ms, until_ms);
+        Ok(())
+    }
+
+    /// A step is about to stop a service that is really up.
+    fn check_budget(&mut self, at: usize, order: &StepOrder) -> Verdict {
+        let ordered = &self.ordered[&order.operation];
+        let is_down = |host: &&Host| {
+            host.down.is_some_and(|it| it.known_from_ms <= self.now_ms)
+                && !ordered.excused.contains(&host.name)
+        };
+        let down: Vec<_> = self.hosts.iter().filter(is_down).collect();
+        let in_zone = down
+            .iter()
+            .filter(|it| it.zone == self.hosts[at].zone)
+            .count();
+        let limits = &ordered.plan.limits;
+        if down.len() >= limits.at_once as usize || limits.per_label.is_some() && in_zone > 0 {
+            let down: Vec<_> = down.iter().map(|it| &it.name).collect();
+            return broken(
+                "budget_is_kept",
+                format!("{order:?} stops n{at} while {down:?} are down"),
+            );
+        }
+        if ordered.drains && self.leads(at, &[]) {
+            return broken(
+                "steps_spare_leaders",
+                format!("{order:?} stops n{at}, which leads"),
+            );
+        }
+        let events = [
+            (true, "services stopped by steps"),
+            (!down.is_empty(), "services stopped beside a failed one"),
+            (order.undoes, "services stopped by an undo"),
+        ];
+        events
+            .into_iter()
+            .filter(|(happens, _)| *happens)
+            .for_each(|(_, what)| self.count(what));
+        Ok(())
+    }
+
+    fn end_command(&mut self, at: usize, session: SessionKey, order: &StepOrder) {
+        let step = (order.operation, order.step);
+        let outcome = if self.strikes(10) {
+            StepOutcome::Failed("no".into())
+        } else if self.strikes(30) {
+            StepOutcome::NeedsOperator("unknown".into())
+        } else {
+            let effects = &mut self.hosts[at].effects;
+            if order.undoes {
+                effects.remove(&step)
+            } else {
+                effects.insert(step)
+            };
+            StepOutcome::Done
+        };
+        self.offer(at);
+        let end = OperationCommand::EndStep {
+            session,
+            operation: order.operation,
+            step: order.step,
+            attempt: order.attempt,
+            report: Box::new(outcome.into()),
+        };
+        self.apply(Command::Operations(end))
+            .expect("the order is current");
+    }
+}

@@ -1,0 +1,215 @@
+//! An operator who starts operations, meddles with them while faults last, and checks on the hosts
+//! what each reports.
+
+use std::collections::BTreeSet;
+
+use quorate_coord::{Command, Operation, OperationCommand, Reply, StepPhase};
+use quorate_text::Message;
+use quorate_types::{
+    NodeAdmission, NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPacing,
+    OperationPlan, OperationStage, OperationStep, StepCondition, StepPlace,
+};
+
+use super::{World, broken, groups};
+use crate::checkers::Verdict;
+
+const WAIT_MAX_MS: u64 = 6_000;
+
+/// What the operator asked of an operation.
+pub(super) struct Ordered {
+    pub(super) plan: OperationPlan,
+    pub(super) drains: bool,
+    /// The nodes that the operator has told it to go on without.
+    pub(super) excused: BTreeSet<NodeName>,
+}
+
+fn node_of(step: &OperationStep) -> &NodeName {
+    match &step.on {
+        StepPlace::Node(node) => node,
+        StepPlace::Leader(_) => unreachable!("these plans name their nodes"),
+    }
+}
+
+impl World {
+    pub(super) fn tick_operator(&mut self) -> Verdict {
+        if self.ordered.len() < 2 && self.strikes(30) {
+            self.start_operation();
+        }
+        for number in self.ordered.keys().copied().collect::<Vec<_>>() {
+            let found = self.state.operations().find(|(it, _)| *it == number);
+            let operation = found.expect("it is remembered").1.clone();
+            if operation.is_over {
+                self.confirm(number, &operation)?;
+                self.ordered.remove(&number);
+            } else if operation.paused.is_some() && self.random.u8(..10) == 0 {
+                self.decide(number, &operation);
+            } else if self.strikes(150) {
+                self.meddle(number, &operation);
+            }
+        }
+        Ok(())
+    }
+
+    fn start_operation(&mut self) {
+        let (kind, zone) = (self.random.u8(..4), self.random.choice(["a", "b", ""]));
+        let group = groups()[0].clone();
+        let hosts = self
+            .hosts
+            .iter()
+            .filter(|it| zone == Some("") || zone == Some(it.zone));
+        let steps = hosts.map(|host| OperationStep {
+            on: StepPlace::Node(host.name.clone()),
+            run: if kind == 0 { "compact" } else { "restart" }.into(),
+            arguments: (kind == 0).then(|| group.to_string()).into_iter().collect(),
+            after: match kind {
+                0 => StepCondition::Follows(group.clone()),
+                1 => StepCondition::Nothing,
+                _ => StepCondition::Drained,
+            },
+        });
+        let plan = OperationPlan {
+            title: "fleet".into(),
+            stages: vec![OperationStage {
+                steps: steps.collect(),
+                ..OperationStage::default()
+            }],
+            limits: OperationLimits {
+                at_once: self.random.u32(1..=2),
+                per_label: (self.random.u8(..4) == 0).then(|| ("zone".to_owned(), 1)),
+                tries: self.random.u32(1..=2),
+                failures: self.random.u32(..3),
+                may_strand: self.random.u8(..4) == 0,
+            },
+        };
+        let mut pacing = OperationPacing::default();
+        pacing.wait_max_ms = WAIT_MAX_MS;
+        pacing.canary = u32::from(self.random.u8(..4) == 0);
+        pacing.delay_ms = if self.random.u8(..4) == 0 { 800 } else { 0 };
+        pacing.leaders_last = self.random.bool();
+        let start = OperationCommand::Start(Box::new((plan.clone(), pacing)));
+        let Ok(Reply::OperationStarted { number, .. }) = self.apply(Command::Operations(start))
+        else {
+            unreachable!("the plan is valid");
+        };
+        self.ordered.insert(
+            number,
+            Ordered {
+                plan,
+                drains: kind > 1,
+                excused: BTreeSet::new(),
+            },
+        );
+    }
+
+    fn steer(&mut self, operation: OperationNumber, order: OperationOrder) -> bool {
+        self.apply(Command::SteerOperation { operation, order })
+            .is_ok()
+    }
+
+    /// The operator has dropped steps on these nodes, and accepts that they may be down.
+    fn give_up(&mut self, number: OperationNumber, nodes: &[NodeName]) {
+        for host in self.hosts.iter_mut().filter(|it| nodes.contains(&it.name)) {
+            host.forget_cause(self.now_ms);
+        }
+        let ordered = self.ordered.get_mut(&number).expect("it is under way");
+        ordered.excused.extend(nodes.iter().cloned());
+    }
+
+    fn exclude(&mut self, number: OperationNumber, node: NodeName) {
+        self.count("nodes excluded");
+        self.give_up(number, std::slice::from_ref(&node));
+        let exclude = Command::Operations(OperationCommand::Exclude(number, node));
+        self.apply(exclude).expect("the node has had an agent");
+    }
+
+    fn cancel(&mut self, number: OperationNumber, operation: &Operation) {
+        let nodes: Vec<_> = operation.plan.steps().map(node_of).cloned().collect();
+        self.give_up(number, &nodes);
+        let cancel = Command::Operations(OperationCommand::Cancel(number));
+        self.apply(cancel).expect("it is under way");
+    }
+
+    fn meddle(&mut self, number: OperationNumber, operation: &Operation) {
+        let at = self.random.usize(..operation.steps.len());
+        let node = node_of(operation.plan.steps().nth(at).expect("one of its steps")).clone();
+        match self.random.u8(..12) {
+            0 => self.cancel(number, operation),
+            1 => self.exclude(number, node),
+            2 if self.steer(number, OperationOrder::Skip(at as u32)) => {
+                self.give_up(number, &[node]);
+            }
+            3 | 4 => drop(self.steer(number, OperationOrder::Pause)),
+            _ => drop(self.steer(number, OperationOrder::Abort)),
+        }
+    }
+
+    /// Goes on after a pause, without the hosts that are gone for good.
+    fn decide(&mut self, number: OperationNumber, operation: &Operation) {
+        let has_stalled = operation.paused == Some(Message::NoProgress { ms: WAIT_MAX_MS }.into());
+        if has_stalled {
+            self.count("pauses without progress");
+        }
+        let gone = self
+            .hosts
+            .iter()
+            .filter(|it| it.is_gone)
+            .map(|it| it.name.clone());
+        let gone: Vec<_> = gone.collect();
+        // Two operations can each hold a node that the other needs, and lost hosts strand groups.
+        let is_hopeless =
+            self.ordered.len() > 1 || !gone.is_empty() && self.hosts.len() - gone.len() < 3;
+        for node in gone {
+            self.exclude(number, node);
+        }
+        if has_stalled && is_hopeless && self.random.u8(..4) == 0 {
+            self.cancel(number, operation);
+        } else {
+            self.steer(number, OperationOrder::Retry);
+        }
+    }
+
+    /// Looks on the hosts for what an operation that is over reports.
+    fn confirm(&mut self, number: OperationNumber, operation: &Operation) -> Verdict {
+        for (at, (step, planned)) in (0..).zip(operation.steps.iter().zip(operation.plan.steps())) {
+            let node = node_of(planned);
+            let host = self
+                .hosts
+                .iter()
+                .find(|it| it.name == *node)
+                .expect("a host");
+            let has_effect = host.effects.contains(&(number, at));
+            let is_right = match step.phase {
+                StepPhase::Done => has_effect && !operation.undoes,
+                StepPhase::Undone => !has_effect,
+                StepPhase::Skipped => {
+                    self.ordered[&number].excused.contains(node) || operation.undoes && !has_effect
+                }
+                _ => false,
+            };
+            if !is_right {
+                let what = format!(
+                    "step {at} of {number} is {:?}; its effect: {has_effect}",
+                    step.phase
+                );
+                return broken("reports_are_true", what);
+            }
+            self.count("steps confirmed");
+        }
+        Ok(())
+    }
+
+    /// Once all operations are over, no node is left drained.
+    pub(super) fn check_admissions(&self) -> Verdict {
+        match self
+            .state
+            .nodes()
+            .find(|it| it.admission != NodeAdmission::Open)
+        {
+            Some(node) => broken(
+                "operations_end",
+                format!("{} stays drained", node.spec.name),
+            ),
+            None => Ok(()),
+        }
+    }
+}
