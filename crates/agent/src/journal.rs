@@ -69,10 +69,6 @@ pub(crate) struct Journal {
 
 impl Journal {
     pub(crate) fn open(directory: PathBuf) -> io::Result<Self> {
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&directory)?;
         let journal = Self { directory };
         journal.lock_file()?;
         Ok(journal)
@@ -151,6 +147,11 @@ impl Journal {
     }
 
     fn lock_file(&self) -> io::Result<File> {
+        // Somebody may have deleted it while the agent runs.
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&self.directory)?;
         let mut options = OpenOptions::new();
         options.create(true).truncate(false).write(true);
         options.open(self.directory.join("lock"))

@@ -20,10 +20,12 @@ use crate::lease::Line;
 use crate::output::{Log, last_line, last_line_of};
 use crate::process;
 use crate::session::{Agent, log};
-use crate::supervisor::{Cause, Ended, Job};
+use crate::supervisor::{Cause, Ended, Job, STOP_TIMEOUT};
 
 /// Pause between two checks after a command.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a killed command may take to end.
+const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a supervisor gets the session's deadlines, unless the TTL is short.
 const LEASE_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -136,7 +138,12 @@ impl Step<'_> {
             Some(Fate::Succeeded) if is_interrupted || recipe.check.is_empty() => Ok(true),
             // Its check failed, and an operator has it tried again.
             Some(Fate::Succeeded) => {
-                Ok(self.run(&recipe.check, false).await?.cause == Cause::Exit(0))
+                let asks_done = !order.undoes && !recipe.done.is_empty();
+                Ok(
+                    self.run(&recipe.check, false).await?.cause == Cause::Exit(0)
+                        && (!asks_done
+                            || self.run(&recipe.done, false).await?.cause == Cause::Exit(0)),
+                )
             }
             Some(Fate::Failed) => Ok(false),
             Some(Fate::Unknown) if is_interrupted && recipe.done.is_empty() => {
@@ -237,7 +244,13 @@ impl Step<'_> {
         };
         let heading = format!("\n--- attempt {}: {:?}\n", order.attempt, job.words);
         Log::open(&job.log).write(heading.as_bytes());
-        let cause = match self.supervise(&job, lock).await {
+        let left = self.timeout_at.since(boot_time()) + STOP_TIMEOUT + KILL_TIMEOUT;
+        let Ok(supervised) = timeout(left, self.supervise(&job, lock)).await else {
+            // Its supervisor keeps the lock, so nothing else runs beside it.
+            let why = "it took too long, and cannot be stopped; end it on the node";
+            return Err(StepOutcome::NeedsOperator(why.into()));
+        };
+        let cause = match supervised {
             Ok(Some(ended)) => return Ok(ended),
             Ok(None) => {
                 // The supervisor was killed. Taking the lock ends what it left.

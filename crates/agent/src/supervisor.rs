@@ -28,7 +28,7 @@ use crate::output::{Log, Tail};
 use crate::process::{self, Context, ProcessError};
 
 /// The time between SIGTERM and SIGKILL, unless the session ends sooner.
-const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to look whether stopped processes are gone. Only a parent can wait for that.
 const STOP_INTERVAL: Duration = Duration::from_millis(20);
 /// More than a pipe holds by default.

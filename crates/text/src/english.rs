@@ -97,6 +97,7 @@ pub(crate) fn sentence(message: &M) -> String {
         M::PlanOutdated { group } => format!("group {group:?} was created or deleted after the plan was made; make it again"),
         M::StepRunsOrIsOver { step } => format!("step {step} runs or is over; to stop it, exclude its node or cancel twice"),
         M::CannotResume { why } => format!("{}; retry, skip, abort or cancel", sentence(why)),
+        M::StepContradicts { step } => format!("step {step} runs on a leader that must not lead; name its node"),
         M::IsCancelled => "it was cancelled".into(),
         M::CanaryDone { steps } => match steps { 1 => "the canary step is done".into(), _ => format!("the {steps} canary steps are done") },
         M::NoProgress { ms } => format!("it made no progress for {} s", ms / 1_000),

@@ -362,6 +362,9 @@ pub enum Message {
         why: Box<Message>,
     },
     IsCancelled,
+    StepContradicts {
+        step: usize,
+    },
     CanaryDone {
         steps: u32,
     },

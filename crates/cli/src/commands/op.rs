@@ -128,7 +128,7 @@ impl OpArgs {
                 let done = context.client()?.forget_agent(&node_name(node)?).await?;
                 context.done(
                     &done,
-                    &format!("new operations do not wait for node `{node}`"),
+                    &format!("node `{node}` is forgotten, except what a running agent offers"),
                 )
             }
         }

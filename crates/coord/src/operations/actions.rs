@@ -199,10 +199,12 @@ impl State {
         let Some(why) = why.filter(|_| operation.paused.is_none()) else {
             return false;
         };
-        if kind == OperationActionKind::PauseAfterCanary {
-            let operation = self.operation_mut(number).expect("it is under way");
-            operation.progress.is_canary_over = true;
-        }
+        let progress = &mut self
+            .operation_mut(number)
+            .expect("it is under way")
+            .progress;
+        progress.is_held = kind == OperationActionKind::PauseAfterCanary;
+        progress.is_canary_over |= progress.is_held;
         self.pause_operation(cx, number, why);
         true
     }
@@ -235,6 +237,10 @@ impl State {
         if operation.canaries().is_some() {
             let operation = self.operation_mut(number).expect("it is under way");
             operation.progress.canaries.insert(at as u32);
+        }
+        if matches!(planned.on, StepPlace::Leader(_)) {
+            let operation = self.operation_mut(number).expect("it is under way");
+            operation.progress.leaders.insert(node.clone());
         }
         let label = self.limit_label(&operation.plan, &node).cloned();
         let wall = self.estimated_wall();
@@ -354,6 +360,15 @@ impl State {
         at: usize,
         phase: StepPhase,
     ) {
+        let step = &self.operations.operations[&number].steps[at];
+        if let (StepPhase::Ordered { session, .. }, Some(node)) = (step.phase, step.node.clone()) {
+            // Its supervisor stops the command within a TTL, whether or not the agent hears of
+            // this.
+            let ttl_ms = self.session(session).map_or(0, |it| it.ttl_ms);
+            let until = self.cluster_time.plus_ms(ttl_ms + ttl_ms / 4);
+            let operation = self.operation_mut(number).expect("it is under way");
+            operation.progress.stopping.insert(node, until);
+        }
         let mut step = self.step_mut(number, at);
         (step.phase, step.record.is_unsettled) = (phase, false);
         drop(step);

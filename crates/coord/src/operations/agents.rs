@@ -180,6 +180,15 @@ impl State {
         }
     }
 
+    /// For a restore, which ends the sessions of all nodes.
+    pub(crate) fn expect_sessions(&mut self) {
+        for node in self.operations.known_agents.clone().keys() {
+            if self.session_of(node).is_some() {
+                Arc::make_mut(&mut self.operations).known_agents[node].expects_session = true;
+            }
+        }
+    }
+
     /// Forgets an agent that is away. Of a present one, forgets that its node had a session.
     pub(super) fn forget_agent(&mut self, cx: &mut Context<'_>, node: &NodeName) -> Outcome {
         if !self.operations.known_agents.contains_key(node) {

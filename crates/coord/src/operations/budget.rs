@@ -94,6 +94,13 @@ impl<'a> Claims<'a> {
                 }
             }
         }
+        for (number, operation) in state.operations() {
+            let stopping = operation.progress.stopping.iter();
+            for (node, _) in stopping.filter(|(_, until)| **until > state.cluster_time) {
+                claims.unsettled.insert(node, number);
+                claims.disrupted.insert(node);
+            }
+        }
         claims
     }
 }
@@ -115,7 +122,7 @@ impl<'a> Account<'a> {
             .filter(|(_, by)| **by == number)
             .map(|(node, _)| *node);
         let counted: BTreeSet<_> = own
-            .chain(operation.by_node.keys())
+            .chain(operation.nodes())
             .chain(state.service_of(operation))
             .collect();
         let unavailable = counted.iter().filter_map(|&node| {
@@ -234,11 +241,13 @@ impl<'a> DisruptionBudget<'a> {
             return Ok(node);
         }
         let disrupted = &self.claims.disrupted;
-        let hands_over = planned.after != StepCondition::Nothing;
+        // While another node is down, a lone contender may be the last of several.
+        let is_alone = self.own.unavailable.keys().all(|it| *it == node);
+        let needs_others = planned.after != StepCondition::Nothing || !is_alone;
         let stranded = self
             .stranded
-            .entry((node, hands_over))
-            .or_insert_with(|| strands(state, node, hands_over, disrupted));
+            .entry((node, needs_others))
+            .or_insert_with(|| strands(state, node, needs_others, disrupted));
         stranded.map_or(Ok(node), Err)
     }
 }
@@ -252,7 +261,7 @@ pub(super) fn may_restart(planned: &OperationStep) -> bool {
 fn strands<'a>(
     state: &'a State,
     node: &NodeName,
-    hands_over: bool,
+    needs_others: bool,
     disrupted: &BTreeSet<&NodeName>,
 ) -> Option<Obstacle<'a>> {
     let session = state.session_of(node)?;
@@ -262,7 +271,7 @@ fn strands<'a>(
     state.groups_contended(session).find_map(|group| {
         // Without a handover, the only copy of something may be restarted in place.
         let shard = state.shard(&group.key.name);
-        if !hands_over && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
+        if !needs_others && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
             return None;
         }
         let needed = state.others_needed(&group.key.name);
@@ -279,6 +288,13 @@ fn strands<'a>(
             able,
         })
     })
+}
+
+impl Operation {
+    /// The nodes that it works on.
+    fn nodes(&self) -> impl Iterator<Item = &NodeName> {
+        self.by_node.keys().chain(&self.progress.leaders)
+    }
 }
 
 impl State {
@@ -305,8 +321,7 @@ impl State {
     fn service_of<'a>(&'a self, operation: &'a Operation) -> impl Iterator<Item = &'a NodeName> {
         let known = &self.operations.known_agents;
         let services = operation
-            .by_node
-            .keys()
+            .nodes()
             .filter_map(|node| known.get(node)?.labels.get(SERVICE_LABEL));
         let services: BTreeSet<_> = services.collect();
         let all = known

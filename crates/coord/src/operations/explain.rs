@@ -38,8 +38,8 @@ impl State {
         let waits = steps.map(|(at, (planned, step))| match step.phase {
             StepPhase::Clearing => Some("its node hands over what it leads".into()),
             StepPhase::Returning => Some(self.explain_return(step)),
-            StepPhase::Failed if step.record.interruptions >= INTERRUPTIONS_MAX => Some(format!(
-                "its agent was lost {INTERRUPTIONS_MAX} times while it ran; look whether it took effect"
+            StepPhase::Failed if step.record.revocations >= INTERRUPTIONS_MAX => Some(format!(
+                "its agent or leader was lost {INTERRUPTIONS_MAX} times while it ran; look whether it took effect"
             )),
             StepPhase::Waiting if !stage.contains(&at) => Some(match operation.undoes {
                 true => "the stage after it is not undone".into(),

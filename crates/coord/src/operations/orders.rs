@@ -1,11 +1,12 @@
 //! What operators order about operations: starting and steering them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_text::{Message, Quantity};
 use quorate_types::{
     FencingToken, MaintenanceWindow, NodeName, OperationNumber, OperationOrder, OperationPacing,
-    OperationPlan, Revision, StepPlace,
+    OperationPlan, OperationStep, Revision, StepCondition, StepPlace,
 };
 
 use super::progress::OperationProgress;
@@ -112,6 +113,7 @@ impl State {
         operation.index_places();
         if self.has_planners() {
             self.check_groups_of(&operation)?;
+            operation.progress.leaders = self.possible_leaders(plan);
         }
         self.note_clocks(envelope);
         let store = Arc::make_mut(&mut self.operations);
@@ -130,10 +132,34 @@ impl State {
         })
     }
 
+    /// The nodes with agents that contend in groups on whose leaders a plan has steps.
+    fn possible_leaders(&self, plan: &OperationPlan) -> BTreeSet<NodeName> {
+        let groups = plan.steps().filter_map(|step| match &step.on {
+            StepPlace::Leader(name) => self.group(name),
+            StepPlace::Node(_) => None,
+        });
+        let sessions: BTreeSet<_> = groups.flat_map(|it| it.contenders.keys()).collect();
+        let nodes = sessions
+            .into_iter()
+            .filter_map(|it| self.session(*it)?.node.clone());
+        nodes
+            .filter(|it| self.operations.known_agents.contains_key(it))
+            .collect()
+    }
+
     /// Refuses a plan whose work on groups would miss data. The groups may have changed since it
     /// was made, and shards cannot split or merge once it runs.
     fn check_groups_of(&self, operation: &Operation) -> Result<(), Rejection> {
         let refuse = |why| Err(cannot(self.operations.last.next(), why));
+        // Such a step would chase the leadership from node to node.
+        let contradicts = |step: &OperationStep| match (&step.on, &step.after) {
+            (StepPlace::Leader(_), StepCondition::Drained) => true,
+            (StepPlace::Leader(led), StepCondition::Follows(followed)) => led == followed,
+            _ => false,
+        };
+        if let Some(step) = operation.plan.steps().position(contradicts) {
+            return refuse(Message::StepContradicts { step });
+        }
         let resharding = self.resharding();
         if let Some(group) = operation.groups.iter().find(|it| resharding.contains(it)) {
             return refuse(Message::GroupReshards {
@@ -186,12 +212,16 @@ impl State {
                 step.failed = 0;
                 if step.phase == StepPhase::Failed {
                     (step.phase, step.record.interruptions) = (StepPhase::Waiting, 0);
-                    step.record.had_failed = true;
+                    (step.record.had_failed, step.record.revocations) = (true, 0);
                 }
             }),
             OperationOrder::Skip(at) => self.skip_step(cx, number, at)?,
         }
-        self.operation_mut(number)?.paused = (order == OperationOrder::Pause).then_some(paused);
+        let operation = self.operation_mut(number)?;
+        if !(operation.progress.is_held && matches!(order, OperationOrder::Skip(_))) {
+            operation.progress.is_held = order == OperationOrder::Pause;
+            operation.paused = operation.progress.is_held.then_some(paused);
+        }
         self.note_clocks(envelope);
         self.note_advance(cx, number);
         Self::done()
@@ -253,6 +283,7 @@ impl State {
             step.record.had_failed |= step.phase == StepPhase::Failed;
             (step.phase, step.failed) = (StepPhase::Waiting, 0);
             (step.record.first_token, step.record.interruptions) = (FencingToken::ZERO, 0);
+            step.record.revocations = 0;
         }
         Ok(())
     }
@@ -312,7 +343,9 @@ impl State {
             .filter(|at| !operation.steps[*at].is_over());
         let open: Vec<_> = open.collect();
         operation.progress.excluded.insert(node.clone());
-        operation.paused = None;
+        if !operation.progress.is_held {
+            operation.paused = None;
+        }
         for at in open {
             self.close_step(cx, number, at, StepPhase::Skipped);
         }

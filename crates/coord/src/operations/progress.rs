@@ -1,7 +1,7 @@
 //! What feature level 3 keeps about operations. Released structs cannot grow, so a snapshot stores
 //! it after them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_types::{
@@ -31,6 +31,8 @@ pub struct StepRecord {
     pub first_token: FencingToken,
     /// Orders since the last report that ended with their agent's session.
     pub interruptions: u32,
+    /// Orders since the last report that were taken back for any reason, on whichever node.
+    pub(super) revocations: u32,
     /// It was ordered, and its node was not seen back since. So the node may be down.
     pub(super) is_unsettled: bool,
     /// It has failed for good since its last order, and an operator has it tried again or undone.
@@ -52,6 +54,12 @@ pub struct OperationProgress {
     pub is_cancelled: bool,
     /// Nodes that do not count against its budget.
     pub excluded: BTreeSet<NodeName>,
+    /// The nodes that its steps on leaders may run on, or have. They count against its budget.
+    pub(super) leaders: BTreeSet<NodeName>,
+    /// Nodes whose command an operator has stopped, and when it is dead for certain.
+    pub(super) stopping: BTreeMap<NodeName, ClusterTime>,
+    /// Its pause is an operator's or the canary's, so that removing an obstacle does not end it.
+    pub(super) is_held: bool,
     /// The positions of the steps that began before the pause for the canary.
     pub(super) canaries: BTreeSet<u32>,
     pub(super) is_canary_over: bool,
@@ -132,6 +140,8 @@ impl State {
                 let record = &mut self.step_mut(number, at).record;
                 (record.is_unsettled, record.old_session) = (true, session);
                 record.reported_at = now;
+                // Any entry in its agent's journal counts, and none proves nothing.
+                record.first_token = FencingToken(1);
                 // Level 2 does not say whether a waiting step failed or lost its agent.
                 record.interruptions = u32::from(
                     step.phase == StepPhase::Waiting && step.failed == 0 && !operation.undoes,

@@ -19,7 +19,7 @@ use crate::state::State;
 const TEXT_BYTES_MAX: usize = 512;
 /// Larger operations keep only the output of failed attempts, because the state is in memory.
 const STEPS_WITH_OUTPUT_MAX: usize = 1_000;
-/// A step fails after losing this many agents in a row: it may be what takes them down.
+/// A step fails after losing this many agents or leaders in a row: it may be what takes them down.
 pub(super) const INTERRUPTIONS_MAX: u32 = 3;
 
 /// An order: the operation, the step's position, and the attempt.
@@ -176,7 +176,7 @@ impl State {
             let record = &mut step.record;
             (record.stdout, record.stderr) = (kept(&report.stdout), kept(&report.stderr));
             (record.ended, record.reported_at, record.interruptions) = (wall, now, 0);
-            record.old_session = old_session;
+            (record.old_session, record.revocations) = (old_session, 0);
         }
         let (node, phase) = (step.node.clone(), step.phase);
         drop(step);
@@ -221,7 +221,8 @@ impl State {
         for (number, at, is_interrupted) in stale {
             let mut step = self.step_mut(number, at);
             step.record.interruptions += u32::from(is_interrupted);
-            let has_failed = step.record.interruptions >= INTERRUPTIONS_MAX;
+            step.record.revocations += 1;
+            let has_failed = step.record.revocations >= INTERRUPTIONS_MAX;
             step.phase = if has_failed {
                 StepPhase::Failed
             } else {

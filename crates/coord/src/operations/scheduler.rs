@@ -31,6 +31,12 @@ pub(super) enum Hold {
 impl State {
     pub(crate) fn plan_operation_actions(&self, input: &PlanInput) -> Draft<OperationAction> {
         let mut draft = Draft::new(self, Self::apply_operation_action);
+        let stopping = self
+            .operations()
+            .flat_map(|(_, it)| it.progress.stopping.values());
+        if let Some(until) = stopping.filter(|it| **it > self.cluster_time).min() {
+            draft.wake_by(*until);
+        }
         for (number, operation) in self.running_operations() {
             let mut scheduler = Scheduler {
                 draft: &mut draft,
@@ -228,7 +234,14 @@ impl Scheduler<'_> {
             .iter()
             .filter_map(|at| steps[*at].node.as_ref());
         let failed = failed.filter(|node| unavailable.contains_key(node));
-        if is_idle && failed.count() >= operation.plan.limits.at_once as usize {
+        let has_failed_canary = !steps.failed().is_empty()
+            && steps
+                .open()
+                .iter()
+                .all(|at| steps.failed().contains(at) || operation.awaits_canary(*at));
+        if is_idle
+            && (has_failed_canary || failed.count() >= operation.plan.limits.at_once as usize)
+        {
             self.propose(Kind::Pause);
             return;
         }

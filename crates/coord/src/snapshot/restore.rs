@@ -60,6 +60,7 @@ impl State {
         // First, because everything written below belongs to the new history.
         self.kv.raise(RESTORE_RAISE);
         self.void_groups(granting_from);
+        self.expect_sessions();
         self.end_bound_sessions();
         self.forget_marks();
         // These are about the old cluster's servers and tenures.

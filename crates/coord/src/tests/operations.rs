@@ -445,7 +445,7 @@ fn a_group_is_not_left_without_a_contender() {
 fn a_step_on_a_groups_leader_moves_with_the_leadership() {
     let mut store = Store::new();
     let on = StepPlace::Leader(group("a"));
-    store.start(plan(vec![vec![step(on, "expand", StepCondition::Nothing)]]));
+    let number = store.start(plan(vec![vec![step(on, "expand", StepCondition::Nothing)]]));
     let (agent, before) = store.order();
     let at = store
         .agents
@@ -456,6 +456,10 @@ fn a_step_on_a_groups_leader_moves_with_the_leadership() {
     store
         .world
         .apply(Command::CloseSession { session })
+        .unwrap();
+    assert_eq!(store.orders(), [], "the step may have killed its node");
+    store
+        .command(OperationCommand::Exclude(number, node(NODES[at])))
         .unwrap();
     let (other, again) = store.order();
     assert!(other != agent && again.is_repeated);

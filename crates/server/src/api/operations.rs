@@ -275,6 +275,11 @@ impl ApiState {
     ) -> Result<AgentOrders, ApiError> {
         let session = request.session;
         let version = self.version_for_agent(caller, &request).await?;
+        let has_agent = |it: &Version| it.state.agents().any(|(_, it)| it.session == session.id);
+        if !has_agent(&version) && !has_agent(&*self.version_at(Freshness::default()).await?) {
+            let why = "the servers know no offer of this session, as after a restore";
+            return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
+        }
         let orders = version.state.orders_with_records(session.id);
         let orders =
             orders.map(|(order, it)| AgentOrder::new(order, it.first_token, it.interruptions > 0));
@@ -344,8 +349,13 @@ impl ApiState {
         let mut version = self
             .after(caller, session, request.known, State::ordered_at)
             .await?;
-        if !is_live(&version) {
-            // A lagging server may not know the session yet.
+        // A server that is cut off must not keep an agent from its orders.
+        self.await_leader(caller).await?;
+        let state = &version.state;
+        let has_news =
+            state.ordered_at() > request.known && !state.orders_for(session.id).is_empty();
+        if has_news || !is_live(&version) {
+            // A lagging server may not know the session yet, or list an order that is void.
             version = self.version_at(Freshness::default()).await?;
             let allowed = version.state.allow_session(&caller.principal, session);
             allowed.map_err(|denied| refusal::of_rejection(&denied))?;

@@ -237,3 +237,69 @@ fn failed_nodes_that_are_healthy_do_not_block_each_others_retry() {
     store.steer(number, OperationOrder::Retry).unwrap();
     assert_eq!([store.finish(), store.finish()], [0, 1]);
 }
+
+#[test]
+fn step_that_kills_each_leader_fails_and_none_may_chase_the_leadership() {
+    let mut store = Store::new();
+    let on_leader = |after| {
+        plan(vec![vec![step(
+            StepPlace::Leader(group("a")),
+            "restart",
+            after,
+        )]])
+    };
+    for after in [StepCondition::Drained, StepCondition::Follows(group("a"))] {
+        let plan = on_leader(after);
+        store
+            .world
+            .apply(Command::StartOperation { plan })
+            .unwrap_err();
+    }
+    let number = store.start(on_leader(StepCondition::Nothing));
+    for _ in 0..3 {
+        let at = store
+            .agents
+            .iter()
+            .position(|it| *it == store.order().0)
+            .unwrap();
+        store.world.expire(&store.nodes[at..=at]);
+        store.nodes[at] = store.world.open(NODES[at]);
+        store.world.contend(store.nodes[at], "a");
+    }
+    assert_eq!(store.phases(number), [StepPhase::Failed]);
+}
+
+#[test]
+fn last_of_two_contenders_is_not_taken_for_the_only_one() {
+    let mut store = Store::new();
+    store.world.create("pair", plain());
+    (0..2).for_each(|at| store.world.contend(store.nodes[at], "pair"));
+    let in_place = |name| {
+        step(
+            StepPlace::Node(node(name)),
+            "restart",
+            StepCondition::Nothing,
+        )
+    };
+    let mut both = plan(vec![vec![in_place("n1"), in_place("n2")]]);
+    both.limits.at_once = 2;
+    store.start(both);
+    store.world.expire(&store.nodes[..1]);
+    assert_eq!(store.order().1.step, 0);
+}
+
+#[test]
+fn node_whose_command_was_stopped_counts_until_the_command_must_be_dead() {
+    let mut store = Store::new();
+    let first = store.roll();
+    store.hand_over();
+    store.start(plan(vec![vec![restart("n2")], vec![restart("n1")]]));
+    for _ in 0..2 {
+        store.command(OperationCommand::Cancel(first)).unwrap();
+    }
+    store.hand_over();
+    assert_eq!(store.orders(), []);
+    let due = store.world.plan().wake_at.unwrap();
+    store.world.advance(due.ms_since(store.world.now));
+    assert_eq!(store.finish(), 0);
+}

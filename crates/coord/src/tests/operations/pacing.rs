@@ -28,10 +28,23 @@ fn canary_runs_alone_and_pauses_once() {
     // A pause and its end before the canary is done do not let the others begin.
     store.steer(FIRST, OperationOrder::Resume).unwrap();
     store.finish();
+    store
+        .command(OperationCommand::Exclude(FIRST, node("n1")))
+        .unwrap();
     assert_eq!(store.paused(FIRST).unwrap(), "the canary step is done");
     store.steer(FIRST, OperationOrder::Resume).unwrap();
     store.hand_over();
     assert_eq!(store.orders().len(), 2);
+}
+
+#[test]
+fn skip_does_not_end_an_operators_pause() {
+    let mut store = Store::new();
+    store.start(rolling());
+    for order in [OperationOrder::Pause, OperationOrder::Skip(2)] {
+        store.steer(FIRST, order).unwrap();
+    }
+    assert!(store.paused(FIRST).is_some());
 }
 
 #[test]
