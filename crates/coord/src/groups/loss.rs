@@ -117,7 +117,10 @@ impl State {
         let phase = groups.first().map_or(Phase::Vacant, |group| group.phase);
         let is_meant = |group: &&Group| {
             let memory = self.poll_memory(group.id);
-            memory.is_none_or(|it| it.changed <= seen) && self.lasting_block(group).is_some()
+            // No preview has printed a revision that is yet to come.
+            seen <= self.revision
+                && memory.is_none_or(|it| it.changed <= seen)
+                && self.lasting_block(group).is_some()
         };
         let meant: Vec<_> = groups
             .into_iter()

@@ -187,6 +187,7 @@ fn only_an_operator_who_saw_this_outage_accepts_its_loss() {
     assert_eq!(blocked.survivor.as_ref().unwrap().0, node("c"));
     accept_loss(&mut w, before).unwrap_err();
     let seen = w.revision();
+    accept_loss(&mut w, seen.next()).unwrap_err();
     accept_loss(&mut w, seen).unwrap();
     w.check("g", Phase::Active, Some(c));
     // The lost position holds up no later election.
