@@ -84,7 +84,8 @@ impl State {
         let (wanted, size) = (acks_of(spec), spec.replicas as usize);
         let acks = match members.len().cmp(&size) {
             Ordering::Less if wanted > current => (members.len() as u32 / 2).clamp(current, wanted),
-            Ordering::Greater if wanted < current => current,
+            // A set that shrinks must keep enough followers, in case it has to stop halfway.
+            Ordering::Greater if wanted < current => current.min(members.len() as u32 - 1),
             _ => wanted,
         };
         ReplicaSet::new(members, acks)

@@ -135,6 +135,10 @@ impl State {
             }
             ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => ReplicaRole::Following,
             _ if self.stands_as_member(id, &replica.node) => ReplicaRole::Following,
+            // An order has taken it back, but the leader needs it until the change ends.
+            _ if matches!(&assignment.change, Some(SetChange::Members(next)) if next.member_on(&replica.node).is_some()) => {
+                ReplicaRole::Following
+            }
             _ => ReplicaRole::Waiting,
         };
         Some(ReplicaDirective::Host(Box::new(assignment)))

@@ -451,3 +451,47 @@ fn copies_join_together_if_the_leader_needs_them_all() {
         (3, 2)
     );
 }
+
+impl Stores {
+    fn ask_for(&mut self, replicas: u32) {
+        let (_, set) = self.world.state.shard_sets().next().unwrap();
+        let spec = ShardSpec {
+            replicas,
+            ..set.spec.clone()
+        };
+        self.steer(ShardOrder::Change {
+            set: group("s"),
+            spec,
+        });
+    }
+}
+
+#[test]
+fn set_that_shrinks_always_has_the_followers_that_a_write_needs() {
+    let mut stores = Stores::new(&["a", "b", "c", "d", "e"], 1);
+    stores.ask_for(1);
+    for _ in 0..60 {
+        stores.run(1);
+        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        assert!(set.members.len() > set.acks as usize, "{set:?}");
+    }
+}
+
+#[test]
+fn copy_that_is_taken_back_while_it_joins_follows_until_the_change_ends() {
+    let mut stores = Stores::new(&["a"], 1);
+    stores.join("b", Vec::new());
+    stores.ask_for(2);
+    // The leader is slow to confirm.
+    stores.sessions.remove("a");
+    stores.run(20);
+    stores.ask_for(1);
+    let directives = stores.world.state.replica_standing(stores.sessions["b"].id);
+    let [ReplicaDirective::Host(it)] = &directives[..] else {
+        panic!("{directives:?}")
+    };
+    assert!(
+        it.change.is_some() && it.role == ReplicaRole::Following,
+        "{it:?}"
+    );
+}
