@@ -80,6 +80,7 @@ impl Fixture {
     fn command(&self, user: Option<&str>, words: &str) -> Command {
         let mut command = quorate();
         command.current_dir(self.folder.path());
+        command.env("XDG_STATE_HOME", self.folder.path());
         command
             .args(["--endpoints", &self.client])
             .args(words.split(' '));
@@ -167,7 +168,8 @@ async fn moves_an_operation_and_an_approval_of_level_2_finish_at_level_3() {
 
     let _agents = ["w1", "w2", "w3"].map(|node| {
         let config = format!(
-            "node = '{node}'\n[commands.work]\nrun = ['sh', '-c', 'echo {node} >> journal']"
+            "node = '{node}'\n[commands.work]\nrun = ['sh', '-c', 'echo {node} >> journal']\n\
+             done = ['false']"
         );
         fs::write(fixture.path(node), config).unwrap();
         Process::spawn(&mut fixture.command(Some("service"), &format!("agent --config {node}")))
