@@ -131,7 +131,13 @@ impl State {
                 .zip(operation.plan.steps())
                 .enumerate()
             {
-                if step.attempt == 0 || step.is_over() || matches!(planned.on, StepPlace::Leader(_))
+                // An abort makes finished steps wait again, and their nodes are up.
+                let awaits_undo =
+                    operation.undoes && step.phase == StepPhase::Waiting && step.failed == 0;
+                if step.attempt == 0
+                    || awaits_undo
+                    || step.is_over()
+                    || matches!(planned.on, StepPlace::Leader(_))
                 {
                     continue;
                 }
@@ -143,9 +149,8 @@ impl State {
                 // Any entry in its agent's journal counts, and none proves nothing.
                 record.first_token = FencingToken(1);
                 // Level 2 does not say whether a waiting step failed or lost its agent.
-                record.interruptions = u32::from(
-                    step.phase == StepPhase::Waiting && step.failed == 0 && !operation.undoes,
-                );
+                record.interruptions =
+                    u32::from(step.phase == StepPhase::Waiting && step.failed == 0);
             }
             self.note_advance(cx, number);
         }

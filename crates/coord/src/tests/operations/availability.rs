@@ -303,3 +303,15 @@ fn node_whose_command_was_stopped_counts_until_the_command_must_be_dead() {
     store.world.advance(due.ms_since(store.world.now));
     assert_eq!(store.finish(), 0);
 }
+
+#[test]
+fn undo_that_began_at_level_2_ends_at_level_3() {
+    let mut store = Store::at_level(2);
+    let number = store.roll();
+    assert_eq!([store.finish(), store.finish()], [0, 1]);
+    store.hand_over();
+    store.steer(number, OperationOrder::Abort).unwrap();
+    store.world.raise(3);
+    assert_eq!([store.finish(), store.finish(), store.finish()], [2, 1, 0]);
+    assert!(store.is_over(number));
+}
