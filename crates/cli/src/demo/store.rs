@@ -144,6 +144,9 @@ async fn play_faults(stage: &mut Stage, writers: &mut Writers) -> anyhow::Result
     stage
         .settle("others host the shards of n1", is_left)
         .await?;
+    // Operations would wait for it.
+    let gone = quorate_client::NodeName::new("n1")?;
+    stage.client.forget_agent(&gone).await?;
     writers.say("n1 is killed for good, and others host its shards");
 
     stage.join("n5", "b").await?;
