@@ -7,6 +7,7 @@
 
 mod core;
 mod driver;
+mod giving;
 mod handle;
 mod host;
 

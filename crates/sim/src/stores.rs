@@ -114,7 +114,7 @@ impl World {
         while let Some(((at_ms, _), event)) = self.queue.pop_first() {
             self.now_ms = at_ms;
             match event {
-                Event::Command(command, from) => self.on_command(*command, from),
+                Event::Command(command, from) => self.on_command(*command, from)?,
                 Event::Message(node, life, message) => self.on_message(node, life, message)?,
                 Event::NodeTick(node) => self.on_node_tick(node)?,
                 Event::BackboneTick => self.on_backbone_tick(),

@@ -9,9 +9,11 @@ use std::io;
 use quorate_types::{
     Assignment, ContenderSpec, DataPosition, FencingToken, Member, NodeName, PollAnswer,
     ReplicaReport, ReplicaRole, ReplicaSet, Revision, SetChange, ShardKey, ShardLeader, Slots,
+    Time,
 };
 
 use super::ReplicaLog;
+use super::giving::{Giving, Stage};
 
 /// What a leader keeps in memory.
 #[derive(Debug)]
@@ -19,12 +21,10 @@ struct Lead {
     token: FencingToken,
     /// The durable offsets of the copies that have joined this tenure.
     offsets: BTreeMap<Member, u64>,
-    /// For the change of this version: the offset that others must reach before it is confirmed.
+    /// For the new members of this version: the offset that they must reach.
     barrier: Option<(Revision, u64)>,
-    /// The version whose slots the other shard has acknowledged.
-    given: Option<Revision>,
-    /// The sum of the offsets of that shard's followers. A change means progress.
-    copied: u64,
+    /// The last attempt to give slots away.
+    giving: Option<Giving>,
 }
 
 impl Lead {
@@ -151,8 +151,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
             token,
             offsets: BTreeMap::new(),
             barrier: None,
-            given: None,
-            copied: 0,
+            giving: None,
         });
         Ok(())
     }
@@ -214,7 +213,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         };
         let is_given = matches!(&assignment.change, Some(SetChange::Give { slots, .. }) if slots.contains(slot));
         assignment.slots.contains(slot)
-            && !is_given
+            && (!is_given || self.giving_stage() == Some(Stage::Abandoned))
             && !assignment.is_forming
             && self.handover.as_ref().is_none_or(|(of, _)| *of != token)
     }
@@ -298,12 +297,12 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         }
     }
 
-    /// Writes the keys of the given slots to the receiver once, and notes when that is
-    /// acknowledged.
+    /// Writes the keys of the given slots to the receiver once, and notes when all its members have
+    /// them. Also call it about once a second, so that it can give up on a member that hangs.
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn give(&mut self, receiver: &mut Self) -> io::Result<()> {
+    pub fn give(&mut self, receiver: &mut Self, now: Time) -> io::Result<()> {
         let (Some(lead), Some(assignment)) = (&mut self.lead, &self.assignment) else {
             return Ok(());
         };
@@ -314,29 +313,35 @@ impl<L: ReplicaLog> ReplicaCore<L> {
             return Ok(());
         }
         let version = assignment.version;
-        let barrier = match lead.barrier {
-            Some((of, barrier)) if of == version => barrier,
-            _ => {
+        let giving = match &mut lead.giving {
+            Some(giving) if giving.version == version => giving,
+            other => {
                 // A merge deletes this copy, so the receiver's must show a restored cluster that
                 // the merge happened.
                 receiver.store_version(version)?;
                 receiver.filled = *token;
                 receiver.log.take_slots(*slots, &self.log)?;
-                lead.barrier
-                    .insert((version, receiver.log.position().offset))
-                    .1
+                other.insert(Giving::new(version, receiver.log.position().offset, now))
             }
         };
-        let offsets = receiver.lead.iter().flat_map(|it| it.offsets.values());
-        let copied = offsets.fold(0, |sum, at| barrier.min(*at).wrapping_add(sum));
-        self.has_progressed |= std::mem::replace(&mut lead.copied, copied) != copied;
-        if receiver
-            .acknowledged()
-            .is_some_and(|it| it.offset >= barrier)
-        {
-            lead.given = Some(version);
-        }
+        let acknowledged = receiver.acknowledged().map(|it| it.offset);
+        self.has_progressed |= giving.advance(now, acknowledged, &receiver.follower_offsets());
         Ok(())
+    }
+
+    /// How far each other member has got in this leader's tenure.
+    fn follower_offsets(&self) -> Vec<Option<u64>> {
+        let members = self.assignment.iter().flat_map(|it| &it.set.members);
+        let others = members.filter(|it| **it != self.member);
+        others
+            .map(|it| self.lead.as_ref()?.offsets.get(it).copied())
+            .collect()
+    }
+
+    /// How far this leader is with the split or merge of its assignment.
+    fn giving_stage(&self) -> Option<Stage> {
+        let giving = self.lead.as_ref()?.giving.as_ref()?;
+        (giving.version == self.assignment.as_ref()?.version).then(|| giving.stage())
     }
 
     fn store_version(&mut self, version: Revision) -> io::Result<()> {
@@ -378,7 +383,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
                 let others = (next.acks as usize).min(next.members.len().saturating_sub(1));
                 lead.reached(next, &self.member, others) >= Some(barrier)
             }
-            Some(SetChange::Give { .. }) => lead.given == Some(version),
+            Some(SetChange::Give { .. }) => self.giving_stage() == Some(Stage::Copied),
             _ => false,
         }
     }

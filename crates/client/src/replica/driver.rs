@@ -297,7 +297,7 @@ impl<S: ReplicaStorage> Driver<S> {
             if let Some(receiver) = self.assigned.get(&to.name).filter(|it| *it.key() == to) {
                 let mut taker = receiver.lock();
                 let before = taker.core.log().position();
-                locked.core.give(&mut taker.core)?;
+                locked.core.give(&mut taker.core, crate::clock::now())?;
                 taker.is_awaited = true;
                 if taker.core.log().position() != before {
                     receiver.notify();

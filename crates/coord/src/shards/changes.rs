@@ -172,7 +172,7 @@ impl State {
                 && giver.is_hosted()
                 && receiver.is_hosted()
                 // It would be cancelled and retried, and each try copies the whole shard.
-                && !self.lacks_copies(other, &self.membership_of(other)?.set);
+                && self.can_take_keys(id, other, &self.membership_of(other)?.set);
             (
                 is_united.then_some(giver.slots)?,
                 self.by_id(other).token_last,
@@ -192,7 +192,7 @@ impl State {
         })
     }
 
-    /// The copies of a new half that stand, if the parent's leader can fill enough of them.
+    /// The copies of a new half, once all stand.
     fn first_set_of_half(&self, parent: GroupId, half: GroupId) -> Option<ReplicaSet> {
         let members = self.shards.shards[&half].replicas.iter().filter_map(|it| {
             let data = self.standing_copy(half, &it.node)?.data;
@@ -201,16 +201,27 @@ impl State {
         });
         let set = ReplicaSet::new(members.collect(), self.membership_of(parent)?.set.acks);
         set.member_on(self.leader_of(parent)?)?;
-        (set.members.len() > set.acks as usize).then_some(set)
+        self.can_take_keys(parent, half, &set).then_some(set)
+    }
+
+    /// Whether all copies of the taker's `set` are there, one beside each of the giver's. A node
+    /// drops the keys from their old shard afterwards, so it needs them in the new one first.
+    fn can_take_keys(&self, giver: GroupId, taker: GroupId, set: &ReplicaSet) -> bool {
+        let mut nodes = self.shards.shards[&giver].wanted();
+        nodes.all(|node| set.member_on(node).is_some())
+            && set.members.len() > set.acks as usize
+            && set.members.iter().all(|it| self.stands(taker, it))
+    }
+
+    fn stands(&self, id: GroupId, member: &Member) -> bool {
+        let copy = self.standing_copy(id, &member.node);
+        copy.is_some_and(|copy| copy.data == member.data)
     }
 
     /// Whether too few of a set's copies are there to acknowledge a write.
     fn lacks_copies(&self, id: GroupId, set: &ReplicaSet) -> bool {
-        let stands = |it: &&Member| {
-            let copy = self.standing_copy(id, &it.node);
-            copy.is_some_and(|copy| copy.data == it.data)
-        };
-        set.members.iter().filter(stands).count() < set.members.len().min(set.acks as usize + 1)
+        let standing = set.members.iter().filter(|it| self.stands(id, it));
+        standing.count() < set.members.len().min(set.acks as usize + 1)
     }
 
     /// The change to these members, if the leader can confirm it. Copies that are lost for good are
@@ -236,7 +247,7 @@ impl State {
             Some((SetChange::Give { to, token, .. }, _)) => {
                 self.receiver(&to.name, *token).is_none_or(|other| {
                     let set = self.membership_of(other).map(|it| &it.set);
-                    set.is_none_or(|set| self.lacks_copies(other, set))
+                    set.is_none_or(|set| !self.can_take_keys(id, other, set))
                 })
             }
             _ => false,

@@ -7,12 +7,13 @@ use quorate_coord::{
     Restore, SetStep, ShardAction, ShardCommand, State,
 };
 use quorate_types::{
-    ClusterTime, ContractVersion, DriftBound, Phase, Principal, Revision, SessionKey, TenureId,
-    Term, TraceId, WallTime,
+    ClusterTime, ContractVersion, DriftBound, Phase, Principal, Revision, SessionKey, Slots,
+    TenureId, Term, TraceId, WallTime,
 };
 
 use super::node::Message;
 use super::{Event, TTL_MS, World};
+use crate::checkers::Verdict;
 
 const TERM: Term = Term(1);
 /// How long a server waits out a lease.
@@ -125,7 +126,8 @@ impl World {
         }
     }
 
-    pub(super) fn on_command(&mut self, command: Command, from: Option<(usize, u32)>) {
+    pub(super) fn on_command(&mut self, command: Command, from: Option<(usize, u32)>) -> Verdict {
+        let before = self.backbone.state.clone();
         let outcome = self.apply(command);
         if let Some((node, life)) = from {
             let opened = match outcome {
@@ -138,6 +140,30 @@ impl World {
                 Event::Message(node, life, Message::Opened(opened)),
             );
         }
+        self.check_moved_slots(&before)
+    }
+
+    /// Looks on the disks of each shard that has given slots away, for their keys in the new shard.
+    fn check_moved_slots(&self, before: &State) -> Verdict {
+        let state = &self.backbone.state;
+        for (name, old) in before.shards().filter(|(it, _)| before.route(it).is_some()) {
+            let last = old.slots.to - 1;
+            let mut routes = state.shards().filter_map(|(it, _)| state.route(it));
+            let heir = routes.find(|it| it.slots.contains(last) && it.shard != *name);
+            let Some(heir) = heir else {
+                continue;
+            };
+            let slots = Slots {
+                from: old.slots.from.max(heir.slots.from),
+                to: old.slots.to,
+            };
+            for node in (self.nodes.iter()).filter(|it| old.wanted().any(|at| *at == it.name)) {
+                let logs = node.disk.iter().filter(|(key, _)| key.name == heir.shard);
+                let writes = logs.flat_map(|(_, log)| log.writes()).collect();
+                self.checker.on_slots_moved(&node.name, slots, &writes)?;
+            }
+        }
+        Ok(())
     }
 
     /// A keep-alive arrives. It is answered on the session's stream.

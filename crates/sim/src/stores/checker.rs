@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_types::{FencingToken, Slots};
+use quorate_types::{FencingToken, NodeName, Slots};
 
 use super::log::Write;
 use crate::checkers::{Verdict, Violation};
@@ -77,6 +77,20 @@ impl Checker {
         // The order may have been on its way while the other copies were wiped.
         match gone.find(|it| self.acknowledged.contains_key(it) && !self.damaged.contains(it)) {
             Some(write) => lost(format!("the last copy of {write:?} was deleted")),
+            None => Ok(()),
+        }
+    }
+
+    /// Slots went to another shard, of which a node has `writes`. It will delete their old copy.
+    pub(super) fn on_slots_moved(
+        &self,
+        node: &NodeName,
+        slots: Slots,
+        writes: &BTreeSet<Write>,
+    ) -> Verdict {
+        let mut moved = (self.acknowledged.keys()).filter(|it| slots.contains(it.slot));
+        match moved.find(|it| !writes.contains(it) && !self.damaged.contains(it)) {
+            Some(write) => lost(format!("{node} lacks {write:?} in its new shard")),
             None => Ok(()),
         }
     }

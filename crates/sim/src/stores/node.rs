@@ -560,7 +560,9 @@ impl World {
         for (from, to) in gives.collect::<Vec<_>>() {
             if let Some(mut receiver) = cores.remove(&to) {
                 let giver = cores.get_mut(&from).expect("it was found above");
-                giver.give(&mut receiver).expect(NO_FAULT);
+                // Faults are short here, so a leader's patience is too.
+                let hurried = Time(now.0 * 10);
+                giver.give(&mut receiver, hurried).expect(NO_FAULT);
                 cores.insert(to, receiver);
             }
         }

@@ -231,6 +231,29 @@ fn merge_waits_quietly_for_followers_and_can_be_called_off() {
 }
 
 #[test]
+fn split_and_merge_wait_for_a_node_that_is_away() {
+    for count in [1, 2] {
+        let mut stores = Stores::new(&["a", "b", "c"], count);
+        let away = stores.sessions.remove("c").unwrap();
+        stores.world.expire(&[away]);
+        stores.run(8);
+        let shard = group(LOWER);
+        stores.steer(match count {
+            1 => ShardOrder::Split { shard },
+            _ => ShardOrder::Merge { shard },
+        });
+        stores.run(40);
+        assert!(!stores.is_giving(LOWER) && !stores.is_giving(UPPER));
+        stores.join("c", Vec::new());
+        for shard in [LOWER, UPPER] {
+            stores.stand(stores.sessions["c"], shard, away.id.0);
+        }
+        stores.run(40);
+        assert!(stores.is_giving([LOWER, UPPER][count as usize - 1]));
+    }
+}
+
+#[test]
 fn split_goes_on_as_long_as_its_leader_reports_progress() {
     for is_reported in [true, false] {
         let mut stores = Stores::new(&["a", "b", "c"], 1);
@@ -379,29 +402,32 @@ fn node_that_missed_a_merge_keeps_its_copy_until_a_rebalance_of_a_served_set() {
             vec![stores.key(LOWER), stores.key(UPPER)],
             stores.key(UPPER),
         );
-        let away = stores.sessions.remove("c").unwrap();
-        stores.world.expire(&[away]);
-        stores.run(8);
         stores.steer(ShardOrder::Merge {
             shard: group(LOWER),
         });
         stores.run(40);
+        let leader = stores.leader(UPPER);
+        let (&name, _) = (stores.sessions.iter())
+            .find(|(_, it)| **it != leader)
+            .unwrap();
+        let away = stores.sessions.remove(name).unwrap();
         stores.gives = true;
         stores.run(1);
         stores.gives = false;
+        stores.world.expire(&[away]);
         stores.run(8);
         assert_eq!(stores.world.state.shard(&group(UPPER)), None);
         if are_others_lost {
             let others: Vec<_> = std::mem::take(&mut stores.sessions).into_values().collect();
             stores.world.expire(&others);
         }
-        stores.join("c", stored);
+        stores.join(name, stored);
         assert_eq!(stores.run(8), 0);
         stores.world.plans = false;
         stores.steer(ShardOrder::Rebalance { set: group("s") });
-        let (c, deletion) = (stores.sessions["c"], ReplicaDirective::Delete(upper));
+        let (back, deletion) = (stores.sessions[name], ReplicaDirective::Delete(upper));
         let is_ordered = stores.world.events.iter().any(|event| {
-            matches!(event, Event::ReplicaDirective { session, directive, .. } if *session == c && **directive == deletion)
+            matches!(event, Event::ReplicaDirective { session, directive, .. } if *session == back && **directive == deletion)
         });
         assert_eq!(is_ordered, !are_others_lost);
     }
