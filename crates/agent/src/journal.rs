@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_client::{FencingToken, StepOrder};
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
@@ -22,6 +22,7 @@ use crate::process;
 
 /// How many steps are kept.
 const ENTRIES_MAX: usize = 100;
+const KILL_ROUNDS: usize = 10;
 /// `flock` cannot be awaited.
 const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -164,12 +165,7 @@ impl Journal {
             Err(TryLockError::WouldBlock) => return Ok(None),
             locked => locked?,
         }
-        let owner = fs::read_to_string(self.directory.join("lock"))?;
-        if let Some((session, token)) = owner.split_once(' ') {
-            let left = session
-                .parse()
-                .map(process::session_members)
-                .unwrap_or_default();
+        if let Some((left, token)) = self.leftovers()? {
             // The session id may have been used again, but not with this token.
             let variable = format!("QUORATE_TOKEN={token}");
             if left.iter().any(|it| process::has_variable(*it, &variable))
@@ -180,6 +176,27 @@ impl Journal {
             lock.set_len(0)?;
         }
         Ok(Some(lock))
+    }
+
+    /// The processes in the session that the lock names, and its command's token.
+    fn leftovers(&self) -> io::Result<Option<(Vec<Pid>, String)>> {
+        let owner = fs::read_to_string(self.directory.join("lock"))?;
+        Ok(owner.split_once(' ').and_then(|(session, token)| {
+            let left = process::session_members(session.parse().ok()?);
+            Some((left, token.to_owned()))
+        }))
+    }
+
+    /// Kills the command of a supervisor that has only just died. Its session id cannot have been
+    /// used again, so this also reaches processes that have changed their environment.
+    pub(crate) fn kill_leftovers(&self) {
+        // One may fork just before its signal arrives.
+        for _ in 0..KILL_ROUNDS {
+            let left = self.leftovers().ok().flatten();
+            if !left.is_some_and(|(left, _)| process::signal_all(&left, Signal::KILL)) {
+                return;
+            }
+        }
     }
 
     /// Waits until no command runs. The caller sets the deadline.

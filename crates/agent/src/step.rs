@@ -15,7 +15,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::{interval, sleep, timeout};
 
 use crate::config::Recipe;
-use crate::journal::Fate;
+use crate::journal::{Entry, Fate};
 use crate::lease::Line;
 use crate::output::{Log, last_line, last_line_of};
 use crate::process;
@@ -100,7 +100,8 @@ impl Step<'_> {
         // An earlier command may still be stopping, and has yet to write the journal.
         drop(self.lock().await?);
         if words.is_empty() {
-            return Ok(());
+            // The step that is undone may have left the node down.
+            return self.await_check().await;
         }
         if self.has_taken_effect().await? {
             self.log(&format!("{} was done before", order.run));
@@ -123,7 +124,22 @@ impl Step<'_> {
                 _ => return Err(StepOutcome::Failed(why)),
             }
         }
-        self.await_check().await
+        self.await_check()
+            .await
+            .inspect_err(|_| self.forget_success())
+    }
+
+    /// An operator may roll the node back before a retry, so then only `done` can tell.
+    fn forget_success(&self) {
+        let order = &self.order.order;
+        let fate = match self.recipe.done.is_empty() {
+            true => Fate::Failed,
+            false => Fate::Unknown,
+        };
+        let token = order.token;
+        if let Err(error) = (Entry { token, fate }).write(&self.agent.journal.path_of(order)) {
+            log(&format!("note: write the journal: {error}"));
+        }
     }
 
     /// Whether an earlier order did the work. `check` cannot tell: a node is healthy before an
@@ -135,16 +151,7 @@ impl Step<'_> {
         let is_interrupted =
             self.order.is_interrupted || self.order.first_token == FencingToken::ZERO;
         match fate {
-            Some(Fate::Succeeded) if is_interrupted || recipe.check.is_empty() => Ok(true),
-            // Its check failed, and an operator has it tried again.
-            Some(Fate::Succeeded) => {
-                let asks_done = !order.undoes && !recipe.done.is_empty();
-                Ok(
-                    self.run(&recipe.check, false).await?.cause == Cause::Exit(0)
-                        && (!asks_done
-                            || self.run(&recipe.done, false).await?.cause == Cause::Exit(0)),
-                )
-            }
+            Some(Fate::Succeeded) if is_interrupted => Ok(true),
             Some(Fate::Failed) => Ok(false),
             Some(Fate::Unknown) if is_interrupted && recipe.done.is_empty() => {
                 Err(self.interrupted())
@@ -253,7 +260,8 @@ impl Step<'_> {
         let cause = match supervised {
             Ok(Some(ended)) => return Ok(ended),
             Ok(None) => {
-                // The supervisor was killed. Taking the lock ends what it left.
+                // The supervisor was killed. Taking the lock waits for the end of what it left.
+                self.agent.journal.kill_leftovers();
                 drop(self.lock().await?);
                 Cause::Stopped
             }

@@ -1,6 +1,7 @@
 //! `quorate agent`: carries out steps of operations on a node, by commands that its own file lists.
 
 use std::collections::BTreeSet;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,10 +45,14 @@ impl AgentArgs {
             loop {
                 tokio::select! {
                     stopped = stops.next() => return code = stopped,
-                    _ = hangups.recv() => match self.reload(&current) {
-                        Ok(()) => eprintln!("reloaded `{}`", self.config.display()),
-                        Err(error) => eprintln!("warning: the old configuration stays: {error:#}"),
-                    },
+                    _ = hangups.recv() => {
+                        let news = match self.reload(&current) {
+                            Ok(()) => format!("reloaded `{}`", self.config.display()),
+                            Err(error) => format!("warning: the old configuration stays: {error:#}"),
+                        };
+                        // SIGHUP also comes when the terminal is gone.
+                        let _ = writeln!(io::stderr(), "{news}");
+                    }
                 }
             }
         };

@@ -86,6 +86,42 @@ fn a_failed_command_is_not_done_because_its_check_passes() {
 }
 
 #[test]
+fn a_retry_runs_the_command_again_although_the_node_is_well_after_a_rollback() {
+    let more = "check = ['test', '-e', 'well']\ntimeout = '2s'";
+    let mut host = Host::start("echo >> ran", more);
+    assert_eq!(host.watch().code, 1);
+    std::fs::write(host.path("well"), "").unwrap();
+    host.agent.kill();
+    host.cluster.run(&["op", "retry", "1"]).ok();
+    host.agent = spawn(&host.cluster);
+    host.watch().ok();
+    assert_eq!(host.lines("ran").len(), 2);
+}
+
+#[test]
+fn an_abort_waits_for_the_check_of_a_command_without_undo() {
+    let check = "check = ['sh', '-c', 'echo $$ > checks-$QUORATE_UNDO; test -e well']";
+    let host = Host::start("", check);
+    host.await_id("checks-0");
+    host.cluster.run(&["op", "abort", "1"]).ok();
+    host.await_id("checks-1");
+    std::fs::write(host.path("well"), "").unwrap();
+    assert!(host.watch().out.contains("is undone"));
+}
+
+#[test]
+fn work_without_the_environment_of_its_step_ends_with_its_supervisor() {
+    let host = Host::start(
+        "env -i /bin/sh -c 'echo $$ > worker; exec sleep 60'; true",
+        "",
+    );
+    let worker = host.await_id("worker");
+    signal(children(host.agent.id())[0], Signal::KILL);
+    assert_eq!(host.watch().code, 1);
+    assert!(!is_alive(worker));
+}
+
+#[test]
 fn daemons_outlive_their_step_and_its_agent_and_any_output_will_do() {
     let script = r#"
         sh -c 'echo $$ > talker; while test -e work.sh; do echo alive; echo >> beats; sleep 0.05; done' &
