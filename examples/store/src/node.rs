@@ -3,11 +3,13 @@
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use quorate_client::replica::{HostEvent, HostOptions, Replica, ReplicaHost};
-use quorate_client::{Client, ClientOptions, DataPosition, NodeName, NodeSpec, boot_time, slot_of};
+use quorate_client::{
+    Client, ClientOptions, DataPosition, NodeName, NodeSpec, Revision, boot_time, slot_of,
+};
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -42,6 +44,8 @@ pub(crate) struct Node {
     pub(crate) options: NodeOptions,
     pub(crate) host: ReplicaHost<Disk>,
     pub(crate) stop: Arc<Notify>,
+    /// The revision at which this process first offered to carry out steps.
+    pub(crate) first_offer: OnceLock<Revision>,
     journal: Option<File>,
 }
 
@@ -67,6 +71,7 @@ pub async fn run(options: NodeOptions, stop: Arc<Notify>) -> anyhow::Result<()> 
     let node = Arc::new(Node {
         host: ReplicaHost::new(disk, hosting),
         journal: options.journal.as_ref().map(append).transpose()?,
+        first_offer: OnceLock::new(),
         options,
         stop,
     });

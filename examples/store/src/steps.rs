@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_client::api::AgentView;
 use quorate_client::replica::Replica;
-use quorate_client::{Session, StepOrder};
+use quorate_client::{NodeHealth, Session, StepOrder, StepOutcome};
 
 use crate::log::Log;
 use crate::node::{Node, stop_on};
@@ -21,7 +21,20 @@ pub(crate) async fn serve(node: Arc<Node>, session: Session) {
         labels: [("zone".to_owned(), node.options.zone.clone())].into(),
         commands: commands.into_iter().map(str::to_owned).collect(),
     };
-    let served = session.serve_steps(agent, |order, _| step(Arc::clone(&node), order));
+    let served = async {
+        let offered = session.offer_agent(&agent, &NodeHealth::Unchecked).await?;
+        let started = *node.first_offer.get_or_init(|| offered.revision);
+        let orders = session.serve_orders(|order, _| {
+            let is_restarted = order.order.is_repeated && order.first_token.0 <= started.0;
+            let done = step(Arc::clone(&node), order.order, is_restarted);
+            async {
+                done.await
+                    .map_or_else(StepOutcome::Failed, |()| StepOutcome::Done)
+                    .into()
+            }
+        });
+        orders.await
+    };
     if let Err(error) = served.await {
         eprintln!("{}: {error}", node.options.name);
     }
@@ -35,10 +48,10 @@ fn named(node: &Node, order: &StepOrder) -> Result<Arc<Replica<Log>>, String> {
     found.ok_or_else(|| format!("this node hosts no shard {shard:?}"))
 }
 
-async fn step(node: Arc<Node>, order: StepOrder) -> Result<(), String> {
+/// `is_restarted`: the step was first ordered before this process started.
+async fn step(node: Arc<Node>, order: StepOrder, is_restarted: bool) -> Result<(), String> {
     match order.run.as_str() {
-        // The process that comes back gets the order again, and knows that it is done.
-        "restart" if order.is_repeated => Ok(()),
+        "restart" if is_restarted || order.undoes => Ok(()),
         "restart" => {
             node.stop.notify_one();
             std::future::pending().await
