@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
+use std::pin::pin;
 use std::time::Duration;
 
 use quorate_types::{
@@ -187,15 +188,20 @@ impl Session {
         Fut: Future<Output = StepReport> + Send + 'static,
     {
         let (client, session) = (self.client(), self.key());
-        let mut known = Revision::ZERO;
+        let take = |known| {
+            self.shared()
+                .until_answered(move || client.take_orders(session, known))
+        };
+        // Outlasts the loop's other events: it may take long to find a server that answers.
+        let mut taking = pin!(take(Revision::ZERO));
         let mut work = Work::default();
         let mut progress = interval(PROGRESS_INTERVAL);
         progress.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                taken = self.shared().until_answered(|| client.take_orders(session, known)) => {
+                taken = &mut taking => {
                     let taken = taken?;
-                    known = taken.revision;
+                    taking.set(take(taken.revision));
                     work.retain(&taken.orders).await;
                     for order in taken.orders {
                         let key = key_of(&order.order);

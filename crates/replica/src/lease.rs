@@ -37,8 +37,8 @@ struct Lease {
     /// When its newest keep-alive arrived, or else the takeover or its opening. Every answer was to
     /// a keep-alive that arrived no later, or waits until a mark is removed.
     heard: Time,
-    /// Whether `heard` is the time of a keep-alive.
-    has_spoken: bool,
+    /// When the last two bursts of keep-alives began, the older one first.
+    bursts: [Option<Time>; 2],
     logged: Logged,
     /// When to mark it, unless it speaks.
     mark_at: Time,
@@ -60,7 +60,7 @@ impl Lease {
         Self {
             ttl,
             heard: since,
-            has_spoken: false,
+            bursts: [None; 2],
             logged: Logged::Heard,
             mark_at: since + silence_max(ttl),
             marked_until: None,
@@ -267,7 +267,10 @@ impl Leases {
     /// during the confirmation round. Returns what the answer has to wait for.
     pub(crate) fn heard(&mut self, session: SessionKey, now: Time) -> Logged {
         self.edit(session, |lease, _| {
-            (lease.heard, lease.has_spoken) = (now, true);
+            lease.heard = now;
+            if lease.bursts[1].is_none_or(|at| now >= at + lease.ttl / 5) {
+                lease.bursts = [lease.bursts[1], Some(now)];
+            }
             lease.mark_at = now + silence_max(lease.ttl);
             lease.marked_until = None;
             lease.credited = Duration::ZERO;
@@ -277,10 +280,10 @@ impl Leases {
         self.logged(session)
     }
 
-    /// When the session's newest keep-alive reached this leader, if any has.
-    pub(crate) fn last_keep_alive(&self, session: SessionKey) -> Option<Time> {
-        let lease = self.leases.get(&session)?;
-        lease.has_spoken.then_some(lease.heard)
+    /// When the session's process was last known to live. A stalled link delivers the keep-alives
+    /// of a dead one late, but all at once, so only those count that others have followed.
+    pub(crate) fn alive_at(&self, session: SessionKey) -> Option<Time> {
+        self.leases.get(&session)?.bursts[0]
     }
 
     fn logged(&self, session: SessionKey) -> Logged {
@@ -413,5 +416,34 @@ impl Leases {
                 "session {session:?} is ending and still has a deadline"
             );
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_types::{Revision, SessionId};
+
+    use super::*;
+
+    #[test]
+    fn late_burst_of_keep_alives_does_not_show_that_a_process_lives() {
+        let at = |ms| Time::ZERO + Duration::from_millis(ms);
+        let session = SessionKey {
+            id: SessionId(1),
+            created: Revision(1),
+        };
+        let mut leases = Leases {
+            drift: DriftBound::default(),
+            leases: BTreeMap::new(),
+            by_due: BTreeSet::new(),
+            ending: BTreeSet::new(),
+        };
+        leases.opened(session, Duration::from_secs(9), at(0));
+        for ms in [3_000, 8_000, 8_001, 8_500] {
+            leases.heard(session, at(ms));
+        }
+        assert_eq!(leases.alive_at(session), Some(at(3_000)));
+        leases.heard(session, at(11_000));
+        assert_eq!(leases.alive_at(session), Some(at(8_000)));
     }
 }

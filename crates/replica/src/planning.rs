@@ -131,9 +131,7 @@ impl Replica {
             planning.seen = Some(self.state.revision());
             let serving = lead.serving.as_ref().expect("it serves");
             let heard = self.state.sessions_in_doubt().filter_map(|id| {
-                let at = serving
-                    .leases
-                    .last_keep_alive(self.state.session(id)?.key)?;
+                let at = serving.leases.alive_at(self.state.session(id)?.key)?;
                 Some((id, serving.stamp_at(at)))
             });
             out.push(Output::Plan(Box::new(PlanRequest {

@@ -280,15 +280,12 @@ impl State {
         if !self.has_handed_over(&planned.after, node) || self.lacks_drain(operation, at) {
             return false;
         }
-        if DisruptionBudget::new(self, number, Gate::Order)
-            .admit(planned)
-            .ok()
-            == Some(node)
-        {
+        let mut budget = DisruptionBudget::new(self, number, Gate::Order);
+        if operation.paused.is_none() && budget.admit(planned).ok() == Some(node) {
             self.give_order(number, at);
             return true;
         }
-        // A node that waits for the budget is more useful if it may lead.
+        // A node that has to wait is more useful if it may lead.
         let mut step = self.step_mut(number, at);
         step.phase = StepPhase::Waiting;
         let is_untouched = !step.record.is_unsettled;

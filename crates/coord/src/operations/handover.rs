@@ -48,10 +48,20 @@ impl State {
     }
 
     pub(super) fn has_handed_over(&self, condition: &StepCondition, node: &NodeName) -> bool {
+        // The poll elects the node again if only it has the newest data.
+        let may_return = |group: &Group| {
+            group.phase == Phase::Polling && group.holder_last.as_ref() == Some(node)
+        };
         match condition {
             StepCondition::Nothing => true,
-            StepCondition::Drained => self.node(node).is_none_or(|it| it.load.tenures == 0),
-            StepCondition::Follows(group) => self.held_by(group, node).is_none(),
+            StepCondition::Drained => self.node(node).is_none_or(|it| {
+                let sessions = it.session.into_iter();
+                let mut groups = sessions.flat_map(|it| self.groups_contended(it));
+                it.load.tenures == 0 && !groups.any(may_return)
+            }),
+            StepCondition::Follows(group) => {
+                self.held_by(group, node).is_none() && !self.group(group).is_some_and(may_return)
+            }
         }
     }
 

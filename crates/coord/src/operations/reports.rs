@@ -3,8 +3,8 @@
 use quorate_record::Change;
 use quorate_text::{Message, StepEnd};
 use quorate_types::{
-    OperationNumber, SessionId, SessionKey, StepCondition, StepOrder, StepOutcome, StepReport,
-    StepResult,
+    FencingToken, OperationNumber, SessionId, SessionKey, StepCondition, StepOrder, StepOutcome,
+    StepReport, StepResult,
 };
 
 use super::budget::may_restart;
@@ -212,15 +212,21 @@ impl State {
                 if let StepPhase::Ordered { session, .. } = step.phase {
                     // A revoked agent may work until its session is over.
                     let is_interrupted = self.session(session).is_none();
-                    if is_interrupted || !self.is_in_place(operation, at) {
-                        stale.push((number, at, is_interrupted));
+                    let has_moved = !self.is_in_place(operation, at);
+                    if is_interrupted || has_moved {
+                        stale.push((number, at, has_moved));
                     }
                 }
             }
         }
-        for (number, at, is_interrupted) in stale {
+        for (number, at, has_moved) in stale {
             let mut step = self.step_mut(number, at);
-            step.record.interruptions += u32::from(is_interrupted);
+            if has_moved {
+                // The command may end in the wrong role, so the agent's journal must not count.
+                (step.record.first_token, step.record.interruptions) = (FencingToken::ZERO, 0);
+            } else {
+                step.record.interruptions += 1;
+            }
             step.record.revocations += 1;
             let has_failed = step.record.revocations >= INTERRUPTIONS_MAX;
             step.phase = if has_failed {

@@ -46,7 +46,8 @@ struct Limits {
 /// Parses `LABEL` or `LABEL=N`.
 pub(super) fn parse_per(text: &str) -> Result<(String, u32), String> {
     let (label, most) = text.split_once('=').unwrap_or((text, "1"));
-    let most = most.parse().map_err(|_| format!("`{most}` is no number"))?;
+    let number = most.parse().ok().filter(|it| *it > 0);
+    let most = number.ok_or_else(|| format!("`{most}` is no number above 0"))?;
     Ok((label.to_owned(), most))
 }
 

@@ -25,14 +25,15 @@ struct Changed<'a> {
 }
 
 /// What a step does, in one line.
-fn news(step: &StepView) -> Option<String> {
+fn news(step: &StepView, undoes: bool) -> Option<String> {
     let node = step.node.as_ref()?;
     let command = words(&step.step);
+    let runs = if undoes { "undoes" } else { "runs" };
     let what = match step.status {
         StepStatus::Waiting | StepStatus::Skipped => return None,
         StepStatus::Clearing => "hands over what it leads".to_owned(),
-        StepStatus::Running if step.said.is_empty() => format!("runs {command}"),
-        StepStatus::Running => format!("runs {command}: {}", step.said),
+        StepStatus::Running if step.said.is_empty() => format!("{runs} {command}"),
+        StepStatus::Running => format!("{runs} {command}: {}", step.said),
         StepStatus::Returning => step.said.trim_start_matches("its node ").to_owned(),
         StepStatus::Done => format!("has done {command}"),
         StepStatus::Failed => format!("failed at {command}: {}", step.said),
@@ -63,8 +64,9 @@ pub(super) async fn run(context: &Context, number: OperationNumber) -> anyhow::R
     let mut told: BTreeMap<usize, String> = BTreeMap::new();
     loop {
         let mut operation = find(&client, number).await?;
+        let undoes = operation.view.status == OperationStatus::Undoing;
         let steps = operation.each.iter().enumerate();
-        let changes = steps.filter_map(|(at, step)| Some((at, news(&step.view)?)));
+        let changes = steps.filter_map(|(at, step)| Some((at, news(&step.view, undoes)?)));
         for (at, news) in changes.chain(wait(&operation)).collect::<Vec<_>>() {
             if told.get(&at) == Some(&news) {
                 continue;

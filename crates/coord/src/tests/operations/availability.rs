@@ -1,6 +1,6 @@
 //! What counts against the budget, when a node is back, and the ways out.
 
-use quorate_types::{NodeHealth, StepOutcome};
+use quorate_types::{ElectionPolicy, GroupSpec, NodeHealth, Position, Report, StepOutcome};
 
 use super::*;
 
@@ -314,4 +314,64 @@ fn undo_that_began_at_level_2_ends_at_level_3() {
     store.world.raise(3);
     assert_eq!([store.finish(), store.finish(), store.finish()], [2, 1, 0]);
     assert!(store.is_over(number));
+}
+
+#[test]
+fn node_that_may_be_elected_again_has_not_handed_over() {
+    let mut store = Store::new();
+    let policy = ElectionPolicy::Freshest { answers_min: None };
+    store.world.create("g", GroupSpec { policy, ..plain() });
+    let nodes = store.nodes.clone();
+    let poll = |store: &mut Store, positions: [u64; 3]| {
+        for (session, position) in nodes.iter().zip(positions.map(Position)) {
+            if store.world.group("g").phase == Phase::Polling {
+                store
+                    .world
+                    .report_done(*session, "g", Report::Polled { position });
+            }
+        }
+    };
+    nodes.iter().for_each(|it| store.world.contend(*it, "g"));
+    poll(&mut store, [2, 1, 1]);
+    store.roll();
+    store.hand_over();
+    store.world.check("g", Phase::Polling, None);
+    assert_eq!(store.orders(), []);
+    poll(&mut store, [2, 2, 2]);
+    assert_eq!(store.order().1.step, 0);
+}
+
+#[test]
+fn pause_during_a_handover_holds_the_order_back() {
+    let mut store = Store::new();
+    let number = store.roll();
+    store.steer(number, OperationOrder::Pause).unwrap();
+    store.hand_over();
+    assert_eq!(
+        (store.orders(), store.admission("n1")),
+        (vec![], NodeAdmission::Open)
+    );
+    store.steer(number, OperationOrder::Resume).unwrap();
+    assert_eq!(store.finish(), 0);
+}
+
+#[test]
+fn step_begins_anew_on_a_node_that_leads_again() {
+    let mut store = Store::new();
+    let on = StepPlace::Leader(group("a"));
+    store.start(plan(vec![vec![step(on, "expand", StepCondition::Nothing)]]));
+    store.world.plans = false;
+    store.world.expire(&store.nodes);
+    store.world.expire(&store.agents[..1]);
+    store.nodes = NODES.map(|name| store.world.open(name)).to_vec();
+    store.world.contend(store.nodes[0], "a");
+    store.world.plans = true;
+    store.agents[0] = store.agent("n1");
+    store.world.advance(60_000);
+    let state = &store.world.state;
+    let (order, record) = state
+        .orders_with_records(store.agents[0].id)
+        .next()
+        .unwrap();
+    assert_eq!((record.first_token, record.interruptions), (order.token, 0));
 }
