@@ -38,8 +38,9 @@ impl Spread {
             Event::Transition { group, cause, .. } => Some((group, *cause)),
             _ => None,
         });
-        // A successor that another group got later in the entry changes the loads in `after`, and one
-        // that was replaced was not chosen for balance.
+        let weight = |state: &State, key: &GroupKey| Some(state.group(&key.name)?.spec.weight);
+        // A successor or a weight that another group got later in the entry changes the loads in
+        // `after`, and a successor that was replaced was not chosen for balance.
         let is_alone = |group: &GroupKey| {
             !entry.events.iter().any(|event| match event {
                 Event::Directive { directive, .. } => match *directive.kind {
@@ -47,6 +48,7 @@ impl Spread {
                     DirectiveKind::StandBy => true,
                     _ => false,
                 },
+                Event::GroupUpdated { group } => weight(before, group) != weight(after, group),
                 _ => false,
             })
         };
