@@ -30,7 +30,7 @@ const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Fate {
-    /// It started, and was stopped or lost before it ended.
+    /// It started, and may or may not have taken effect.
     Unknown,
     Succeeded,
     Failed,
@@ -113,7 +113,14 @@ impl Journal {
         if first == order.token || !order.is_repeated {
             return None;
         }
+        let mut undo = order.clone();
+        undo.undoes = true;
+        let undone_at = Entry::read(&self.path_of(&undo)).ok().map(|it| it.token);
         match Entry::read(&self.path_of(order)) {
+            // A restored cluster does not know of the undo.
+            Ok(entry) if entry.token >= first && undone_at > Some(entry.token) => {
+                Some(Fate::Unknown)
+            }
             Ok(entry) if entry.token >= first => Some(entry.fate),
             Err(error) if error.kind() != io::ErrorKind::NotFound => Some(Fate::Unknown),
             // Below feature level 3, `first` is zero, and a missing entry has to be trusted.
@@ -262,6 +269,16 @@ mod tests {
         assert_eq!((fate(1, 21), fate(1, 22)), (Some(Fate::Succeeded), None));
         fs::write(journal.path_of(&order(1)), "{").unwrap();
         assert_eq!(fate(1, 21), Some(Fate::Unknown));
+        let entry = Entry {
+            token: FencingToken(500),
+            fate: Fate::Succeeded,
+        };
+        let undo = StepOrder {
+            undoes: true,
+            ..order(3)
+        };
+        entry.write(&journal.path_of(&undo)).unwrap();
+        assert_eq!(fate(3, 23), Some(Fate::Unknown));
         // The servers have started from empty disks.
         journal.begin_at(FencingToken(5)).unwrap();
         assert_eq!(fate(2, 6), None);

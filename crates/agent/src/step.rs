@@ -146,13 +146,15 @@ impl Step<'_> {
     /// upgrade, too.
     async fn has_taken_effect(&mut self) -> Result<bool, StepOutcome> {
         let (order, recipe) = (&self.order.order, self.recipe);
-        let fate = self.agent.journal.fate_of(order, self.order.first_token);
+        let first = self.order.first_token;
+        let fate = self.agent.journal.fate_of(order, first);
         // Below feature level 3, the servers do not tell an interruption from an operator's retry.
-        let is_interrupted =
-            self.order.is_interrupted || self.order.first_token == FencingToken::ZERO;
+        let is_interrupted = self.order.is_interrupted || first == FencingToken::ZERO;
         match fate {
             Some(Fate::Succeeded) if is_interrupted => Ok(true),
             Some(Fate::Failed) => Ok(false),
+            // Earlier orders on this node did not start. Only those on another leader may have.
+            None if first != FencingToken::ZERO && first != order.token => Ok(false),
             Some(Fate::Unknown) if is_interrupted && recipe.done.is_empty() => {
                 Err(self.interrupted())
             }

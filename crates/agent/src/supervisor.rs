@@ -147,8 +147,9 @@ pub fn run(job: &str) -> Result<u8, ProcessError> {
     };
     let fate = match cause {
         Cause::Exit(0) => Fate::Succeeded,
-        Cause::Stopped => Fate::Unknown,
-        Cause::Exit(_) | Cause::Timeout | Cause::NotStarted(_) => Fate::Failed,
+        // Codes above 128 are signals, as from a host that shuts down.
+        Cause::Stopped | Cause::Timeout | Cause::Exit(129..) => Fate::Unknown,
+        Cause::Exit(_) | Cause::NotStarted(_) => Fate::Failed,
     };
     // If this fails, the entry still says `Unknown`, which is safe.
     let _ = record(&job, fate);
