@@ -281,8 +281,10 @@ impl OperationStore {
     }
 
     /// For a restored cluster: it has no agents yet, and people look first.
-    pub(crate) fn restored(&self, reason: &Text) -> Self {
+    /// From level 3 on, `at` tells agents that know of later orders to ask again.
+    pub(crate) fn restored(&self, reason: &Text, at: Option<Revision>) -> Self {
         let mut store = self.clone();
+        store.ordered_at = at.unwrap_or(store.ordered_at);
         Arc::make_mut(&mut store.agents).clear();
         store.barred.clear();
         for operation in store.operations.values_mut().filter(|it| !it.is_over) {

@@ -14,6 +14,9 @@ use super::{Operation, StepPhase};
 use crate::context::Context;
 use crate::state::State;
 
+/// The time that an agent gives a command between SIGTERM and SIGKILL.
+const STOP_MS: u64 = 10_000;
+
 /// One step of a plan for operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationAction {
@@ -91,7 +94,7 @@ impl Operation {
     }
 
     pub(super) fn may_begin_steps(&self) -> bool {
-        self.paused.is_none() && !self.is_stopped_by_failures()
+        self.paused.is_none() && !self.progress.is_cancelled && !self.is_stopped_by_failures()
     }
 
     /// The phases of the canaries, unless the operation is past them. A skipped one is replaced.
@@ -234,14 +237,18 @@ impl State {
             let record = &mut self.step_mut(number, at).record;
             (record.first_token, record.interruptions) = (FencingToken::ZERO, 0);
         }
+        let progress = &mut self
+            .operation_mut(number)
+            .expect("it is under way")
+            .progress;
         if operation.canaries().is_some() {
-            let operation = self.operation_mut(number).expect("it is under way");
-            operation.progress.canaries.insert(at as u32);
+            progress.canaries.insert(at as u32);
         }
         if matches!(planned.on, StepPlace::Leader(_)) {
-            let operation = self.operation_mut(number).expect("it is under way");
-            operation.progress.leaders.insert(node.clone());
+            progress.leaders.insert(node.clone());
         }
+        // A node that this operation works on again counts again.
+        progress.excluded.remove(&node);
         let label = self.limit_label(&operation.plan, &node).cloned();
         let wall = self.estimated_wall();
         let mut step = self.step_mut(number, at);
@@ -359,10 +366,10 @@ impl State {
     ) {
         let step = &self.operations.operations[&number].steps[at];
         if let (StepPhase::Ordered { session, .. }, Some(node)) = (step.phase, step.node.clone()) {
-            // Its supervisor stops the command within a TTL, whether or not the agent hears of
-            // this.
+            // The command is killed after its time to stop, or within a TTL if its agent is cut
+            // off.
             let ttl_ms = self.session(session).map_or(0, |it| it.ttl_ms);
-            let until = self.cluster_time.plus_ms(ttl_ms + ttl_ms / 4);
+            let until = self.cluster_time.plus_ms(ttl_ms.max(STOP_MS) * 5 / 4);
             let operation = self.operation_mut(number).expect("it is under way");
             operation.progress.stopping.insert(node, until);
         }

@@ -266,7 +266,9 @@ fn strands<'a>(
 ) -> Option<Obstacle<'a>> {
     let session = state.session_of(node)?;
     let is_up = |name: &NodeName| {
-        !disrupted.contains(name) && !matches!(state.outage_of(name), Some(Outage::Unhealthy(_)))
+        let known = state.operations.known_agents.get(name);
+        !disrupted.contains(name)
+            && !known.is_some_and(|it| matches!(it.health, NodeHealth::Failing(_)))
     };
     state.groups_contended(session).find_map(|group| {
         // Without a handover, the only copy of something may be restarted in place.

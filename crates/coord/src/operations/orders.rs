@@ -269,16 +269,15 @@ impl State {
         }
         self.operation_mut(number)?.undoes = true;
         for (at, step) in operation.steps.iter().enumerate() {
-            let is_lost =
-                |node| operation.progress.excluded.contains(node) && self.outage_of(node).is_some();
-            if step.attempt == 0
-                || step.phase == StepPhase::Skipped
-                || step.node.as_ref().is_some_and(is_lost)
-            {
+            // A step on a leader is undone by whoever leads then.
+            let is_lost = matches!(&operation.planned_at(at).on, StepPlace::Node(node)
+                if operation.progress.excluded.contains(node) && self.outage_of(node).is_some());
+            if step.attempt == 0 || is_lost {
                 self.close_step(cx, number, at, StepPhase::Skipped);
                 continue;
             }
-            // It may have taken effect. If it was running, its node stays unsettled.
+            // It may have taken effect, also if it was skipped. If it was running, its node stays
+            // unsettled.
             let mut step = self.step_mut(number, at);
             step.record.had_failed |= step.phase == StepPhase::Failed;
             (step.phase, step.failed) = (StepPhase::Waiting, 0);

@@ -67,10 +67,10 @@ impl State {
         self.alarms = Alarms::new();
         self.members = Arc::default();
         self.record = Arc::new(self.record.of_new_cluster());
-        self.operations = Arc::new(
-            self.operations
-                .restored(&self.text(Message::ClusterRestored)),
-        );
+        self.operations = Arc::new(self.operations.restored(
+            &self.text(Message::ClusterRestored),
+            self.has_planners().then_some(self.revision),
+        ));
         self.shards = Arc::new(self.shards.restored(self.cluster_time, self.has_planners()));
 
         self.rebuild();

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, stream};
-use quorate_client::api::AgentDetail;
+use quorate_client::api::{AgentDetail, ReplicaStatus};
 use quorate_client::{
     Client, GroupName, NodeName, OperationPlan, OperationStage, OperationStep, StepCondition,
     StepPlace,
@@ -252,14 +252,24 @@ pub(crate) async fn compact(
     command: &str,
 ) -> anyhow::Result<OperationPlan> {
     let groups = stream::iter(groups(client, prefix).await?);
-    let groups = groups.map(|group| async move { (client.get_group(&group).await, group) });
+    let groups = groups.map(|group| async move {
+        let found = tokio::try_join!(client.get_group(&group), client.get_shard(&group));
+        (found, group)
+    });
+    let agents = client.describe_operations(None).await?.agents;
+    let known: BTreeSet<_> = agents.into_iter().map(|it| it.view.node).collect();
     let mut groups = groups.buffered(ASKED_AT_ONCE);
     let mut rounds: Vec<Vec<OperationStep>> = Vec::new();
     while let Some((found, group)) = groups.next().await {
-        let found = found?;
+        let (found, shard) = found?;
         let leader = found.group.state.node.clone();
         let mut nodes: Vec<_> = found.contenders.into_iter().map(|it| it.node).collect();
+        let replicas = shard.into_iter().flat_map(|it| it.replicas);
+        let away =
+            replicas.filter(|it| it.status == ReplicaStatus::Away && known.contains(&it.node));
+        nodes.extend(away.map(|it| it.node));
         nodes.sort_by_key(|node| (Some(node) == leader.as_ref(), node.clone()));
+        nodes.dedup();
         for (round, node) in nodes.into_iter().enumerate() {
             if rounds.len() == round {
                 rounds.push(Vec::new());

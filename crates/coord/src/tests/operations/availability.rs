@@ -375,3 +375,54 @@ fn step_begins_anew_on_a_node_that_leads_again() {
         .unwrap();
     assert_eq!((record.first_token, record.interruptions), (order.token, 0));
 }
+
+#[test]
+fn abort_undoes_a_step_that_was_skipped_after_it_ran_or_whose_leader_is_lost() {
+    for is_lost in [true, false] {
+        let mut store = Store::new();
+        let on = |name| {
+            step(
+                StepPlace::Leader(group(name)),
+                "expand",
+                StepCondition::Nothing,
+            )
+        };
+        let number = store.start(plan(vec![vec![on("a")], vec![restart("n3")]]));
+        if is_lost {
+            store.finish();
+            store.world.expire(&[store.nodes[0], store.agents[0]]);
+            store
+                .command(OperationCommand::Exclude(number, node("n1")))
+                .unwrap();
+        } else {
+            store
+                .report(&store.order(), StepResult::Failed("slow".into()))
+                .unwrap();
+            store.steer(number, OperationOrder::Skip(0)).unwrap();
+        }
+        store.steer(number, OperationOrder::Abort).unwrap();
+        while !store.is_over(number) {
+            store.finish();
+        }
+        assert_eq!(store.phases(number)[0], StepPhase::Undone);
+    }
+}
+
+#[test]
+fn excluded_node_counts_again_once_a_step_takes_it() {
+    let mut store = Store::new();
+    store.set_health(0, NodeHealth::Failing("refused".into()));
+    let mut twice = plan(vec![
+        vec![restart("n1")],
+        vec![restart("n1"), restart("n2")],
+    ]);
+    (twice.limits.tries, twice.limits.failures) = (1, 1);
+    let number = store.start(twice);
+    store.fail();
+    store.steer(number, OperationOrder::Skip(0)).unwrap();
+    store.fail();
+    assert_eq!(
+        store.phases(number)[1..],
+        [StepPhase::Failed, StepPhase::Waiting]
+    );
+}
