@@ -257,7 +257,7 @@ pub(crate) async fn compact(
         (found, group)
     });
     let agents = client.describe_operations(None).await?.agents;
-    let known: BTreeSet<_> = agents.into_iter().map(|it| it.view.node).collect();
+    let known: BTreeSet<_> = agents.iter().map(|it| &it.view.node).collect();
     let mut groups = groups.buffered(ASKED_AT_ONCE);
     let mut rounds: Vec<Vec<OperationStep>> = Vec::new();
     while let Some((found, group)) = groups.next().await {
@@ -286,6 +286,17 @@ pub(crate) async fn compact(
         let what = format!("no node stands in a group below `{prefix}`");
         return Err(nothing(what, "`quorate group list` lists them"));
     }
+    let planned: BTreeSet<_> = rounds.iter().flatten().map(|it| &it.on).collect();
+    let missed = agents.iter().filter(|it| {
+        it.unavailable.is_some()
+            && it.view.commands.contains(command)
+            && !planned.contains(&StepPlace::Node(it.view.node.clone()))
+    });
+    warn(
+        missed.map(|it| &it.view.node),
+        "left out, because they are down and contend in none of these groups",
+        "if they are replicas, compact again when they are back",
+    );
     let stages = (1..).zip(rounds);
     let stages = stages.map(|(round, steps)| stage(&format!("replica {round}"), steps));
     Ok(plan(format!("{command} below {prefix}"), stages.collect()))
