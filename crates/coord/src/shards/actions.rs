@@ -174,8 +174,8 @@ impl State {
     }
 
     /// The nodes whose copies must not simply be dropped, however incomplete: members, those about
-    /// to become one, those of nodes that have just returned, and all while the shard has no leader
-    /// that is known to have its data.
+    /// to become one, those of nodes that have just returned, those that stand while the set is
+    /// short of members, and all while the shard has no leader that is known to have its data.
     fn needed_copies(&self, id: GroupId, shard: &Shard) -> Vec<NodeName> {
         let Some(membership) = self.membership_of(id) else {
             return Vec::new();
@@ -187,9 +187,12 @@ impl State {
                 || matches!(&membership.change, Some((SetChange::Members(next), _))
                     if next.member_on(node).is_some())
         };
+        // After an accepted loss the other survivors are no members, but may have every write.
+        let is_short = membership.set.members.len() < shard.wanted().count();
+        let is_spare = |node: &NodeName| is_short && self.standing_copy(id, node).is_some();
         let nodes = shard.replicas.iter().map(|it| &it.node);
         nodes
-            .filter(|it| is_unsure || is_named(it) || self.is_unvouched(id, it))
+            .filter(|it| is_unsure || is_named(it) || is_spare(it) || self.is_unvouched(id, it))
             .cloned()
             .collect()
     }

@@ -521,3 +521,26 @@ fn copy_that_is_taken_back_while_it_joins_follows_until_the_change_ends() {
         "{it:?}"
     );
 }
+
+#[test]
+fn second_survivor_of_a_loss_keeps_its_copy_until_others_have_loaded() {
+    let mut stores = Stores::new(&["a", "b", "c", "d", "e"], 1);
+    let lost = ["c", "d", "e"].map(|it| stores.sessions.remove(it).unwrap());
+    stores.world.expire(&lost);
+    if stores.world.group(LOWER).holder().is_some() {
+        stores.depose(LOWER);
+    }
+    stores.answer(stores.sessions["a"], LOWER, 1, 9);
+    stores.answer(stores.sessions["b"], LOWER, 1, 8);
+    let (name, seen) = (group(LOWER), stores.world.revision());
+    done(&(stores.world).apply(Command::Shards(ShardCommand::AcceptLoss { name, seen })));
+    stores.join("f", Vec::new());
+    let slow = stores.sessions.remove("f").unwrap();
+    stores.steer(ShardOrder::Drain { node: node("b") });
+    assert_eq!(stores.run(20), 0);
+    stores.sessions.insert("f", slow);
+    ["c", "d", "e"]
+        .into_iter()
+        .for_each(|it| stores.join(it, Vec::new()));
+    assert_eq!(stores.run(80), 1);
+}
