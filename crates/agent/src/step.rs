@@ -22,6 +22,7 @@ use crate::process;
 use crate::session::{Agent, log};
 use crate::supervisor::{Cause, Ended, Job, STOP_TIMEOUT};
 
+const INTERRUPTED: &str = "it was interrupted";
 /// Pause between two checks after a command.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a killed command may take to end.
@@ -120,7 +121,8 @@ impl Step<'_> {
             self.output = (ended.stdout, ended.stderr);
             match ended.cause {
                 Cause::Exit(0) => {}
-                Cause::Stopped => return Err(self.interrupted()),
+                Cause::Stopped => return Err(self.in_doubt(INTERRUPTED)),
+                cause if cause.is_cut_short() => return Err(self.in_doubt(&why)),
                 _ => return Err(StepOutcome::Failed(why)),
             }
         }
@@ -156,7 +158,7 @@ impl Step<'_> {
             // Earlier orders on this node did not start. Only those on another leader may have.
             None if first != FencingToken::ZERO && first != order.token => Ok(false),
             Some(Fate::Unknown) if is_interrupted && recipe.done.is_empty() => {
-                Err(self.interrupted())
+                Err(self.in_doubt(INTERRUPTED))
             }
             // `done` cannot tell a finished undo from half a step.
             _ if !order.is_repeated || order.undoes || recipe.done.is_empty() => Ok(false),
@@ -176,10 +178,10 @@ impl Step<'_> {
     }
 
     /// The outcome of a command whose effect is unknown. With `done`, the next try can find out.
-    fn interrupted(&self) -> StepOutcome {
-        let why = "it was interrupted, and may or may not have taken effect";
+    fn in_doubt(&self, what: &str) -> StepOutcome {
+        let why = format!("{what}, and may or may not have taken effect");
         if !self.recipe.done.is_empty() {
-            return StepOutcome::Failed(why.into());
+            return StepOutcome::Failed(why);
         }
         StepOutcome::NeedsOperator(if self.order.first_token == FencingToken::ZERO {
             let entry = self.agent.journal.path_of(&self.order.order);

@@ -60,6 +60,14 @@ pub(crate) enum Cause {
     NotStarted(String),
 }
 
+impl Cause {
+    /// Whether the command had no chance to say what it did.
+    pub(crate) fn is_cut_short(&self) -> bool {
+        // These codes are signals, as from the OOM killer or a host that shuts down.
+        matches!(self, Self::Stopped | Self::Timeout | Self::Exit(129..=192))
+    }
+}
+
 /// A supervisor's answer.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Ended {
@@ -147,9 +155,8 @@ pub fn run(job: &str) -> Result<u8, ProcessError> {
     };
     let fate = match cause {
         Cause::Exit(0) => Fate::Succeeded,
-        // Codes above 128 are signals, as from a host that shuts down.
-        Cause::Stopped | Cause::Timeout | Cause::Exit(129..) => Fate::Unknown,
-        Cause::Exit(_) | Cause::NotStarted(_) => Fate::Failed,
+        _ if cause.is_cut_short() => Fate::Unknown,
+        _ => Fate::Failed,
     };
     // If this fails, the entry still says `Unknown`, which is safe.
     let _ = record(&job, fate);

@@ -281,7 +281,10 @@ impl OperationStore {
     }
 
     /// For a restored cluster: it has no agents yet, and people look first.
-    /// From level 3 on, `at` tells agents that know of later orders to ask again.
+    ///
+    /// From level 3 on, there is an `at`, which tells agents that know of later orders to ask
+    /// again. Operations can then only be cancelled: any step may have been done or undone
+    /// meanwhile.
     pub(crate) fn restored(&self, reason: &Text, at: Option<Revision>) -> Self {
         let mut store = self.clone();
         store.ordered_at = at.unwrap_or(store.ordered_at);
@@ -290,10 +293,10 @@ impl OperationStore {
         for operation in store.operations.values_mut().filter(|it| !it.is_over) {
             let operation = Arc::make_mut(operation);
             operation.paused = Some(reason.clone());
+            operation.progress.is_cancelled = at.is_some();
+            operation.progress.is_held = at.is_some();
             operation.steps.edit_all(|step| {
                 if step.is_under_way() {
-                    // Only level 3 marks steps as unsettled.
-                    step.record.interruptions += u32::from(step.record.is_unsettled);
                     step.phase = StepPhase::Waiting;
                 }
             });

@@ -99,6 +99,7 @@ pub(crate) fn sentence(message: &M) -> String {
         M::CannotResume { why } => format!("{}; retry, skip, abort or cancel", sentence(why)),
         M::StepContradicts { step } => format!("step {step} runs on a leader that must not lead; name its node"),
         M::IsCancelled => "it was cancelled".into(),
+        M::OutdatedByRestore => "the restored cluster does not know what it did after the snapshot; cancel it, look at the nodes, and start a new one".into(),
         M::CanaryDone { steps } => match steps { 1 => "the canary step is done".into(), _ => format!("the {steps} canary steps are done") },
         M::NoProgress { ms } => format!("it made no progress for {} s", ms / 1_000),
         M::CancelOperation { operation } => format!("cancel operation {operation}"),

@@ -87,6 +87,7 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::StepRunsOrIsOver { .. }
         | M::CannotResume { .. }
         | M::IsCancelled
+        | M::OutdatedByRestore
         | M::StepContradicts { .. }
         | M::CanaryDone { .. }
         | M::NoProgress { .. }

@@ -362,6 +362,7 @@ pub enum Message {
         why: Box<Message>,
     },
     IsCancelled,
+    OutdatedByRestore,
     StepContradicts {
         step: usize,
     },

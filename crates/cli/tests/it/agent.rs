@@ -122,6 +122,15 @@ fn work_without_the_environment_of_its_step_ends_with_its_supervisor() {
 }
 
 #[test]
+fn a_command_that_is_killed_or_takes_too_long_is_not_repeated_unasked() {
+    for end in ["kill -9 $$", "sleep 60"] {
+        let host = Host::start(&format!("echo >> ran; {end}"), "timeout = '2s'");
+        assert!(host.watch().out.contains("may or may not"), "{end}");
+        assert_eq!(host.lines("ran").len(), 1, "{end}");
+    }
+}
+
+#[test]
 fn daemons_outlive_their_step_and_its_agent_and_any_output_will_do() {
     let script = r#"
         sh -c 'echo $$ > talker; while test -e work.sh; do echo alive; echo >> beats; sleep 0.05; done' &

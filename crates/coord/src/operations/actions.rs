@@ -330,14 +330,13 @@ impl State {
     /// Whether the node of a step that was reported as done serves again.
     fn is_back(&self, operation: &Operation, at: usize) -> bool {
         let step = &operation.steps[at];
-        let Some(node) = step.node.as_ref().filter(|_| step.record.is_unsettled) else {
-            return true;
+        let is_up = |node| {
+            (self.session_of(node).is_some() || !step.returns) && self.outage_of(node).is_none()
         };
-        let has_session = match self.session_of(node) {
-            Some(session) => step.record.old_session != Some(session),
-            None => !step.returns,
-        };
-        has_session && self.outage_of(node).is_none()
+        // A step on a leader does not wait for a node that is known to be down: the budget counts
+        // it.
+        self.session_in_doubt(step).is_none()
+            && (!step.record.is_unsettled || step.node.as_ref().is_none_or(is_up))
     }
 
     fn finish_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {

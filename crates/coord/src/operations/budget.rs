@@ -181,6 +181,8 @@ pub(super) struct DisruptionBudget<'a> {
     /// A running command was ordered within its operation's budget, which must still hold when it
     /// takes its node down.
     others: Vec<(OperationNumber, Account<'a>)>,
+    /// Nodes whose service has lost its session, even if this operation does not count them.
+    absent: Vec<&'a NodeName>,
     /// Results of `strands`, which visits all groups of a node. The borrowed state cannot change.
     stranded: BTreeMap<(&'a NodeName, bool), Option<Obstacle<'a>>>,
 }
@@ -189,6 +191,8 @@ impl<'a> DisruptionBudget<'a> {
     pub(super) fn new(state: &'a State, number: OperationNumber, gate: Gate) -> Self {
         let claims = Claims::new(state, gate);
         let others = claims.commanding.iter().filter(|it| **it != number);
+        let absent = (state.known_agents())
+            .filter(|(node, it)| it.expects_session && state.session_of(node).is_none());
         Self {
             state,
             own: Account::new(state, number, &claims),
@@ -196,6 +200,7 @@ impl<'a> DisruptionBudget<'a> {
                 .map(|it| (*it, Account::new(state, *it, &claims)))
                 .collect(),
             claims,
+            absent: absent.map(|(node, _)| node).collect(),
             stranded: BTreeMap::new(),
         }
     }
@@ -242,7 +247,13 @@ impl<'a> DisruptionBudget<'a> {
         }
         let disrupted = &self.claims.disrupted;
         // While another node is down, a lone contender may be the last of several.
-        let is_alone = self.own.unavailable.keys().all(|it| *it == node);
+        let service = state.service_label(node);
+        let is_unrelated = |it: &&NodeName| {
+            let both = service.zip(state.service_label(it));
+            *it == node || both.is_some_and(|(ours, theirs)| ours != theirs)
+        };
+        let is_alone = self.own.unavailable.keys().all(|it| *it == node)
+            && disrupted.iter().chain(&self.absent).all(is_unrelated);
         let needs_others = planned.after != StepCondition::Nothing || !is_alone;
         let stranded = self
             .stranded
@@ -315,7 +326,15 @@ impl State {
         }
     }
 
-    fn passes_health(&self, node: &NodeName) -> bool {
+    fn service_label(&self, node: &NodeName) -> Option<&String> {
+        self.operations
+            .known_agents
+            .get(node)?
+            .labels
+            .get(SERVICE_LABEL)
+    }
+
+    pub(super) fn passes_health(&self, node: &NodeName) -> bool {
         (self.operations.known_agents.get(node)).is_some_and(|it| it.health == NodeHealth::Passing)
     }
 
@@ -324,7 +343,7 @@ impl State {
         let known = &self.operations.known_agents;
         let services = operation
             .nodes()
-            .filter_map(|node| known.get(node)?.labels.get(SERVICE_LABEL));
+            .filter_map(|node| self.service_label(node));
         let services: BTreeSet<_> = services.collect();
         let all = known
             .iter()

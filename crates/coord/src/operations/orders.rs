@@ -196,7 +196,19 @@ impl State {
         let paused = self.text(Message::PausedBy {
             user: envelope.principal.clone(),
         });
+        let steps = self.operation_mut(number)?.progress.pacing.canary;
+        let after_canary = self.text(Message::CanaryDone { steps });
         let operation = self.operation_mut(number)?;
+        let keeps_pause = match order {
+            OperationOrder::Skip(_) => operation.progress.is_held,
+            OperationOrder::Retry => operation.paused == Some(after_canary),
+            _ => false,
+        };
+        // Only a restore leaves a cancelled operation with steps that are not under way.
+        let steps = &operation.steps;
+        if operation.progress.is_cancelled && steps.open().len() > steps.under_way().count() {
+            return Err(cannot(number, Message::OutdatedByRestore));
+        }
         match order {
             OperationOrder::Pause => {}
             OperationOrder::Resume => {
@@ -218,7 +230,7 @@ impl State {
             OperationOrder::Skip(at) => self.skip_step(cx, number, at)?,
         }
         let operation = self.operation_mut(number)?;
-        if !(operation.progress.is_held && matches!(order, OperationOrder::Skip(_))) {
+        if !keeps_pause {
             operation.progress.is_held = order == OperationOrder::Pause;
             operation.paused = operation.progress.is_held.then_some(paused);
         }

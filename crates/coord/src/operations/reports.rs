@@ -128,13 +128,12 @@ impl State {
         let is_small = operation.steps.len() <= STEPS_WITH_OUTPUT_MAX;
         let (undoes, has_planners) = (operation.undoes, self.has_planners());
         let (now, wall) = (self.cluster_time, self.estimated_wall());
-        let old_session = operation.steps[at]
-            .node
-            .as_ref()
-            .and_then(|it| self.session_of(it));
+        // Work inside a process can kill it too, which a health command would show at once.
+        let in_doubt = (operation.steps[at].node.as_ref())
+            .filter(|it| may_restart(operation.planned_at(at)) || !self.passes_health(it));
         // A process that is its own agent proves with its report that it lives.
         let old_session =
-            old_session.filter(|it| may_restart(operation.planned_at(at)) && *it != session.id);
+            (in_doubt.and_then(|it| self.session_of(it))).filter(|it| *it != session.id);
         let mut step = self.step_mut(number, at);
         let end = match &report.outcome {
             StepOutcome::Done => {

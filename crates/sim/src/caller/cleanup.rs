@@ -103,6 +103,7 @@ fn blocked_step(state: &State, operation: &Operation) -> Option<u32> {
         }
         (StepPlace::Node(node), StepPhase::Waiting) => {
             !operation.plan.limits.may_strand && may_be_needed(state, node)
+                || step.attempt > 0 && has_failed_elsewhere(state, node)
         }
         (StepPlace::Node(node), StepPhase::Clearing) => {
             state.node(node).is_some_and(|it| it.load.tenures > 0)
@@ -125,5 +126,16 @@ fn may_be_needed(state: &State, node: &NodeName) -> bool {
         let able = others.filter_map(|other| surely_eligible(state, group, *other));
         // A shard has up to three replicas here, and keeps a majority.
         able.count() < 1 + usize::from(state.shard(&group.key.name).is_some())
+    })
+}
+
+/// Whether a step has failed on another node. Without health commands both may be down, so each
+/// keeps the other from being tried again.
+fn has_failed_elsewhere(state: &State, node: &NodeName) -> bool {
+    let running = state.operations().filter(|(_, it)| !it.is_over);
+    running.flat_map(|(_, it)| &it.steps).any(|step| {
+        step.phase == StepPhase::Waiting
+            && !step.said.is_empty()
+            && step.node.as_ref().is_some_and(|it| it != node)
     })
 }

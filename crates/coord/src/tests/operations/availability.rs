@@ -1,6 +1,8 @@
 //! What counts against the budget, when a node is back, and the ways out.
 
-use quorate_types::{ElectionPolicy, GroupSpec, NodeHealth, Position, Report, StepOutcome};
+use quorate_types::{
+    DriftBound, ElectionPolicy, GroupSpec, NodeHealth, Position, Report, StepOutcome,
+};
 
 use super::*;
 
@@ -425,4 +427,69 @@ fn excluded_node_counts_again_once_a_step_takes_it() {
         store.phases(number)[1..],
         [StepPhase::Failed, StepPhase::Waiting]
     );
+}
+
+#[test]
+fn restored_operation_can_only_be_cancelled() {
+    let mut store = Store::new();
+    let number = store.roll();
+    let (ttl_ms_longest, drift) = (0, DriftBound::default());
+    let known = store.world.state.ordered_at();
+    let state = (store.world.state.clone()).restored(&crate::Restore {
+        ttl_ms_longest,
+        drift,
+    });
+    store.world.adopt(state);
+    assert!(store.world.state.ordered_at() > known);
+    for order in [
+        OperationOrder::Resume,
+        OperationOrder::Retry,
+        OperationOrder::Abort,
+    ] {
+        store.steer(number, order).unwrap_err();
+    }
+    store.command(OperationCommand::Cancel(number)).unwrap();
+    assert!(store.is_over(number));
+}
+
+#[test]
+fn last_contender_is_not_taken_while_the_others_are_down_outside_its_operation() {
+    let mut store = Store::new();
+    store.world.expire(&store.nodes[..2]);
+    let on = StepPlace::Node(node("n3"));
+    let number = store.start(plan(vec![vec![step(
+        on,
+        "restart",
+        StepCondition::Nothing,
+    )]]));
+    assert_eq!(store.phases(number), [StepPhase::Waiting]);
+    for name in ["n1", "n2"] {
+        store.command(OperationCommand::Forget(node(name))).unwrap();
+    }
+    assert_eq!(store.finish(), 0);
+}
+
+#[test]
+fn work_inside_a_process_needs_a_sign_of_life_too() {
+    let on_leader = step(
+        StepPlace::Leader(group("a")),
+        "restart",
+        StepCondition::Nothing,
+    );
+    let follows = StepCondition::Follows(group("a"));
+    for planned in [
+        on_leader,
+        step(StepPlace::Node(node("n1")), "restart", follows),
+    ] {
+        for has_health in [false, true] {
+            let mut store = Store::new();
+            store.world.silent.push(store.nodes[0].id);
+            if has_health {
+                store.set_health(0, NodeHealth::Passing);
+            }
+            let number = store.start(plan(vec![vec![planned.clone()]]));
+            store.finish();
+            assert_eq!(store.is_over(number), has_health);
+        }
+    }
 }
