@@ -35,9 +35,10 @@ pub(crate) enum Change {
 pub(crate) struct Entry {
     pub(crate) at: DataPosition,
     pub(crate) change: Change,
-    /// Whether a compaction has dropped the values that it overwrote.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    is_compacted: bool,
+    /// If a compaction has dropped values just before this entry: the last write that overwrote
+    /// one. A log that ends between the two has neither value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    needs: Option<DataPosition>,
 }
 
 impl Entry {
@@ -58,6 +59,10 @@ pub(crate) struct Log {
     data: DataId,
     confirmed: Revision,
     entries: Vec<Entry>,
+    /// The highest `needs` of any entry.
+    needs: Option<DataPosition>,
+    /// The last entry up to which no value is missing.
+    whole: DataPosition,
     keys: BTreeMap<String, String>,
     format: u32,
     /// Entries up to here are never dropped again, as far as this node has heard.
@@ -106,6 +111,8 @@ impl Log {
             data: serde_json::from_slice(lines.next().unwrap_or_default())?,
             confirmed,
             entries: Vec::new(),
+            needs: None,
+            whole: DataPosition::default(),
             keys: BTreeMap::new(),
             format: 1,
             acknowledged: DataPosition::default(),
@@ -134,7 +141,16 @@ impl Log {
                 keys.retain(|key, _| !slots.contains(slot_of(key.as_bytes())));
             }
         }
+        self.needs = self.needs.max(entry.needs);
+        if Some(entry.at) >= self.needs {
+            self.whole = entry.at;
+        }
         self.entries.push(entry);
+    }
+
+    /// The position of the last entry. It is ahead of the copy's while a compacted log is loaded.
+    pub(crate) fn end(&self) -> DataPosition {
+        self.entries.last().map(|it| it.at).unwrap_or_default()
     }
 
     /// Appends entries, and syncs them to the disk.
@@ -156,7 +172,7 @@ impl Log {
             .map(|(change, offset)| Entry {
                 at: DataPosition { token, offset },
                 change,
-                is_compacted: false,
+                needs: None,
             });
         self.append(entries.collect())
     }
@@ -189,33 +205,40 @@ impl Log {
 
     /// Drops the entries after a position, which the leader lacks.
     pub(crate) fn truncate(&mut self, last: DataPosition) -> io::Result<()> {
-        let (kept, dropped) =
-            (self.entries).split_at(self.entries.partition_point(|it| it.at <= last));
-        // An accepted loss can drop entries whose earlier values a compaction removed. Then only a
-        // full reload from the leader brings those back.
-        let starts_anew = dropped.iter().any(|it| it.is_compacted);
+        let kept = &self.entries[..self.entries.partition_point(|it| it.at <= last)];
         self.acknowledged = self.acknowledged.min(last);
-        self.rewrite(lines(if starts_anew { &[] } else { kept })?)
+        self.rewrite(lines(kept)?)?;
+        self.drop_incomplete()
+    }
+
+    /// Drops the entries from the first missing value on. After an accepted loss, the write that
+    /// overwrote it may never come.
+    pub(crate) fn drop_incomplete(&mut self) -> io::Result<()> {
+        match self.whole < self.end() {
+            true => self.truncate(self.whole),
+            false => Ok(()),
+        }
     }
 
     /// Drops values that acknowledged writes have overwritten.
     pub(crate) fn compact(&mut self) -> io::Result<()> {
-        // For each key, the place in `kept` of its last acknowledged value.
+        // For each key, the position of its last acknowledged value.
         let mut newest = BTreeMap::new();
         let mut later = None;
         let mut kept: Vec<Entry> = Vec::new();
         for entry in self.entries.iter().rev() {
             // The last entry of each tenure tells other logs how far it went.
             let is_last = later.replace(entry.at.token) != Some(entry.at.token);
-            let newer = match &entry.change {
+            let newest = match &entry.change {
                 Change::Put { key, .. } if entry.at <= self.acknowledged => {
-                    let place = *newest.entry(key).or_insert(kept.len());
-                    kept.get_mut(place)
+                    *newest.entry(key).or_insert(entry.at)
                 }
-                _ => None,
+                _ => entry.at,
             };
-            match newer {
-                Some(newer) if !is_last => newer.is_compacted = true,
+            match kept.last_mut() {
+                Some(next) if newest > entry.at && !is_last => {
+                    next.needs = next.needs.max(entry.needs).max(Some(newest));
+                }
                 _ => kept.push(entry.clone()),
             }
         }
@@ -243,13 +266,11 @@ impl ReplicaLog for Log {
     }
 
     fn position(&self) -> DataPosition {
-        self.entries
-            .last()
-            .map(|entry| entry.at)
-            .unwrap_or_default()
+        self.whole
     }
 
     fn begin(&mut self, token: FencingToken) -> io::Result<()> {
+        self.drop_incomplete()?;
         self.write(token, vec![Change::Begin])
     }
 
@@ -316,6 +337,25 @@ mod tests {
     }
 
     #[test]
+    fn half_of_a_compacted_log_does_not_pass_for_all_writes_up_to_its_end() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = |name| Log::open(&directory.path().join(name)).unwrap();
+        let (mut leader, mut copy) = (open("0.log"), open("1.log"));
+        leader.begin(FencingToken(7)).unwrap();
+        for key in ["a", "b", "c", "a"] {
+            leader.put(key, "1").unwrap();
+        }
+        leader.acknowledged = at(7, 5);
+        leader.compact().unwrap();
+        copy.append(leader.entries[..3].to_vec()).unwrap();
+        assert_eq!((copy.position(), copy.end()), (at(7, 1), at(7, 4)));
+        copy.append(leader.entries[3..].to_vec()).unwrap();
+        assert_eq!(copy.position(), at(7, 5));
+        copy.truncate(at(7, 4)).unwrap();
+        assert_eq!((copy.end(), copy.get("b")), (at(7, 1), None));
+    }
+
+    #[test]
     fn compacted_log_has_the_same_values_and_goes_with_logs_that_are_not() {
         let directory = tempfile::tempdir().unwrap();
         let mut log = Log::open(&directory.path().join("0.log")).unwrap();
@@ -341,6 +381,6 @@ mod tests {
         assert_eq!(log.position(), at(9, 10));
         // The entries up to there have no value of `a` any more.
         log.truncate(at(7, 6)).unwrap();
-        assert_eq!(log.position(), DataPosition::default());
+        assert_eq!(log.end(), at(7, 1));
     }
 }

@@ -63,6 +63,7 @@ pub(crate) async fn serve(replica: &Replica<Log>, follower: &Member, last: DataP
 /// Follows whoever leads, until the copy is closed.
 pub(crate) async fn follow(replica: Arc<Replica<Log>>) {
     let mut changes = replica.changes();
+    let mut last_leader = None;
     while !replica.is_closed() {
         let source = replica.source();
         let is_outdated = async {
@@ -74,6 +75,10 @@ pub(crate) async fn follow(replica: Arc<Replica<Log>>) {
             let Some(leader) = &source else {
                 return std::future::pending().await;
             };
+            if last_leader.replace(leader.token) != Some(leader.token) {
+                let dropped = replica.maintain(Log::drop_incomplete).unwrap_or(Ok(()));
+                dropped.unwrap_or_else(|error| stop_on(&error));
+            }
             // The leader is away, or does not know yet that it leads.
             let _ = pull(&replica, leader).await;
             sleep(RETRY).await;
@@ -92,7 +97,7 @@ async fn pull(replica: &Replica<Log>, leader: &ShardLeader) -> io::Result<()> {
         let question = Question::Pull {
             shard: replica.key().clone(),
             follower: replica.member(),
-            last: replica.position(),
+            last: replica.maintain(|log| log.end()).unwrap_or_default(),
         };
         let followed = match timeout(TIMEOUT, line.ask(&question)).await?? {
             Answer::Back { leader, last } => replica.follow(leader, |log| log.truncate(last)),
