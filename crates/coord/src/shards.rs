@@ -82,7 +82,7 @@ impl Replica {
     }
 
     /// Whether it was complete at some time.
-    fn has_data(&self) -> bool {
+    pub(crate) fn has_data(&self) -> bool {
         !matches!(
             self.phase,
             ReplicaPhase::Planned | ReplicaPhase::Loading { .. }

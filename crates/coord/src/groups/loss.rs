@@ -69,11 +69,21 @@ impl State {
             _ => &[],
         };
         // A member that lacks a required label follows, but cannot contend.
-        let unheard = members.iter().map(|it| &it.node).find(|node| {
-            let session = self.node(node).and_then(|it| self.session(it.session?));
-            session.is_some_and(|it| !it.revoked)
-                && tally.answers.iter().all(|it| it.node != **node)
-        });
+        // A copy that a node has brought back does not contend until it is open.
+        let replicas = self
+            .shard(&group.key.name)
+            .into_iter()
+            .flat_map(|it| &it.replicas);
+        let copies = replicas.filter(|it| it.has_data()).map(|it| &it.node);
+        let unheard = members
+            .iter()
+            .map(|it| &it.node)
+            .chain(copies)
+            .find(|node| {
+                let session = self.node(node).and_then(|it| self.session(it.session?));
+                session.is_some_and(|it| !it.revoked)
+                    && tally.answers.iter().all(|it| it.node != **node)
+            });
         let highest = tally.answers.iter().max_by_key(|it| {
             let is_electable = self.bid_for_its_data(group, it.session).is_some();
             (it.full.position, is_electable)

@@ -272,11 +272,8 @@ impl State {
     /// own. A restored set gives up none: what it lists may be out of date.
     pub(super) fn has_enough_without(&self, id: GroupId, shard: &Shard, node: &NodeName) -> bool {
         let can_lead = |replica: &&Replica| {
-            let is_open = self
-                .node(&replica.node)
-                .is_some_and(|it| it.admission == NodeAdmission::Open);
             let standing = self.standing_for(id, &replica.node);
-            is_open
+            self.is_open(&replica.node)
                 && !self.is_outsider(id, &replica.node)
                 && standing.is_some_and(|(session, withdraws)| {
                     !withdraws && self.unrevoked(session).is_ok()
@@ -290,6 +287,11 @@ impl State {
         others.clone().count() >= needed
             && others.filter(can_lead).count() >= needed
             && !self.shards.sets[&shard.set].is_restored
+    }
+
+    pub(super) fn is_open(&self, node: &NodeName) -> bool {
+        self.node(node)
+            .is_some_and(|it| it.admission == NodeAdmission::Open)
     }
 
     /// Whether a node still needs its copy of a shard to split the upper half off.

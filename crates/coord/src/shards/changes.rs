@@ -141,8 +141,21 @@ impl State {
         let fits = (is_member || self.is_unvouched(id, node))
             && shard.replica_on(node)?.phase == ReplicaPhase::Surplus
             && self.leader_of(id) != Some(node)
-            && (is_dead_weight || self.has_enough_without(id, shard, node));
+            && (is_dead_weight
+                || self.is_replaced(id, node)
+                || self.has_enough_without(id, shard, node));
         fits.then(|| self.change_to(id, next.members))?
+    }
+
+    /// Whether a member can leave the set although its copy may have to stay. A cordon elsewhere
+    /// must not keep two members in one zone.
+    pub(super) fn is_replaced(&self, id: GroupId, node: &NodeName) -> bool {
+        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
+        let others = self.members_except(id, node);
+        self.stands_as_member(id, node)
+            && others.len() >= spec.replicas as usize
+            && others.iter().all(|it| self.stands(id, it))
+            && others.iter().any(|it| self.is_open(&it.node))
     }
 
     fn hand_over(&mut self, cx: &mut Context<'_>, id: GroupId, to: &NodeName) -> bool {

@@ -99,7 +99,8 @@ fn next_steps(state: &State, id: GroupId) -> Vec<SetStep> {
 fn hand_over(draft: &mut Draft<ShardAction>, state: &State, id: GroupId) {
     let (shard, group) = (&state.shards.shards[&id], state.by_id(id));
     let leader = state.leader_of(id).and_then(|it| shard.replica_on(it));
-    if !leader.is_some_and(|it| !it.is_wanted() && state.has_enough_without(id, shard, &it.node)) {
+    let may_go = |node| state.is_replaced(id, node) || state.has_enough_without(id, shard, node);
+    if !leader.is_some_and(|it| !it.is_wanted() && may_go(&it.node)) {
         return;
     }
     // Also the pause after a handover that was declined.

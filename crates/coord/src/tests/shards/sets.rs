@@ -544,3 +544,36 @@ fn second_survivor_of_a_loss_keeps_its_copy_until_others_have_loaded() {
         .for_each(|it| stores.join(it, Vec::new()));
     assert_eq!(stores.run(80), 1);
 }
+
+#[test]
+fn cordon_elsewhere_keeps_a_replaced_copy_but_not_its_vote() {
+    for (cordoned, old) in [("a", "b"), ("b", "c"), ("c", "a")] {
+        let mut stores = Stores::new(&["a", "b", "c"], 1);
+        let admit = |admission| Command::AdmitNode {
+            node: node(cordoned),
+            admission,
+        };
+        done(&stores.world.apply(admit(NodeAdmission::Cordoned)));
+        stores.join("d", Vec::new());
+        stores.steer(ShardOrder::Drain { node: node(old) });
+        assert_eq!(stores.run(60), 0);
+        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        assert_eq!((set.members.len(), set.member_on(&node(old))), (3, None));
+        done(&stores.world.apply(admit(NodeAdmission::Open)));
+        assert_eq!(stores.run(20), 1);
+    }
+}
+
+#[test]
+fn loss_is_not_accepted_while_a_node_opens_the_copy_that_it_brought() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let (leader, [lost, survivor]) = stores.depose_one_of_three();
+    stores.world.expire(&[leader, lost]);
+    stores.answer(survivor, LOWER, 1, 5);
+    stores.join("d", vec![stores.key(LOWER)]);
+    let blocked = stores.world.state.blocked_groups(&group(LOWER)).unwrap();
+    assert_eq!(
+        (&blocked[0].survivor, &blocked[0].awaited),
+        (&None, &Some(node("d")))
+    );
+}
