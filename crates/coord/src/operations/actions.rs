@@ -355,6 +355,14 @@ impl State {
         true
     }
 
+    /// Keeps a step's node in the budget while its command is stopped, and for at least `least_ms`.
+    pub(super) fn note_stopping(&mut self, number: OperationNumber, at: usize, least_ms: u64) {
+        let until = self.cluster_time.plus_ms(least_ms.max(STOP_MS) * 5 / 4);
+        let operation = self.operation_mut(number).expect("it is under way");
+        let node = operation.steps[at].node.clone().expect("it was ordered");
+        operation.progress.stopping.insert(node, until);
+    }
+
     /// Ends a step, and its claim to its node.
     pub(super) fn close_step(
         &mut self,
@@ -363,14 +371,11 @@ impl State {
         at: usize,
         phase: StepPhase,
     ) {
-        let step = &self.operations.operations[&number].steps[at];
-        if let (StepPhase::Ordered { session, .. }, Some(node)) = (step.phase, step.node.clone()) {
-            // The command is killed after its time to stop, or within a TTL if its agent is cut
-            // off.
-            let ttl_ms = self.session(session).map_or(0, |it| it.ttl_ms);
-            let until = self.cluster_time.plus_ms(ttl_ms.max(STOP_MS) * 5 / 4);
-            let operation = self.operation_mut(number).expect("it is under way");
-            operation.progress.stopping.insert(node, until);
+        if let StepPhase::Ordered { session, .. } =
+            self.operations.operations[&number].steps[at].phase
+        {
+            // An agent that is cut off stops the command within a TTL.
+            self.note_stopping(number, at, self.session(session).map_or(0, |it| it.ttl_ms));
         }
         let mut step = self.step_mut(number, at);
         (step.phase, step.record.is_unsettled) = (phase, false);

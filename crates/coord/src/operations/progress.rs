@@ -56,7 +56,7 @@ pub struct OperationProgress {
     pub excluded: BTreeSet<NodeName>,
     /// The nodes that its steps on leaders may run on, or have. They count against its budget.
     pub(super) leaders: BTreeSet<NodeName>,
-    /// Nodes whose command an operator has stopped, and when it is dead for certain.
+    /// Nodes whose command was stopped, and when it is dead for certain.
     pub(super) stopping: BTreeMap<NodeName, ClusterTime>,
     /// Its pause is an operator's or the canary's, so that removing an obstacle does not end it.
     pub(super) is_held: bool,

@@ -219,6 +219,10 @@ impl State {
             }
         }
         for (number, at, has_moved) in stale {
+            if has_moved {
+                // The command may be what deposed its node. Its health takes time to show that.
+                self.note_stopping(number, at, 0);
+            }
             let mut step = self.step_mut(number, at);
             if has_moved {
                 // The command may end in the wrong role, so the agent's journal must not count.

@@ -165,6 +165,7 @@ impl World {
             self.cancel(number, operation);
         } else {
             self.steer(number, OperationOrder::Retry);
+            self.steer(number, OperationOrder::Resume);
         }
     }
 

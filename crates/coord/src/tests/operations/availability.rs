@@ -1,7 +1,7 @@
 //! What counts against the budget, when a node is back, and the ways out.
 
 use quorate_types::{
-    DriftBound, ElectionPolicy, GroupSpec, NodeHealth, Position, Report, StepOutcome,
+    DriftBound, ElectionPolicy, GroupSpec, NodeHealth, Position, Report, StepOutcome, TransferMode,
 };
 
 use super::*;
@@ -267,6 +267,7 @@ fn step_that_kills_each_leader_fails_and_none_may_chase_the_leadership() {
         store.world.expire(&store.nodes[at..=at]);
         store.nodes[at] = store.world.open(NODES[at]);
         store.world.contend(store.nodes[at], "a");
+        store.world.advance(12_500);
     }
     assert_eq!(store.phases(number), [StepPhase::Failed]);
 }
@@ -492,4 +493,24 @@ fn work_inside_a_process_needs_a_sign_of_life_too() {
             assert_eq!(store.is_over(number), has_health);
         }
     }
+}
+
+#[test]
+fn old_leader_counts_while_its_command_is_stopped() {
+    let mut store = Store::new();
+    let on = StepPlace::Leader(group("a"));
+    store.start(plan(vec![vec![step(
+        on,
+        "restart",
+        StepCondition::Nothing,
+    )]]));
+    let (group, to, mode) = (group("a"), None, TransferMode::Handover);
+    store
+        .world
+        .apply(Command::Transfer { group, to, mode })
+        .unwrap();
+    store.hand_over();
+    assert_eq!(store.orders(), []);
+    store.world.advance(12_500);
+    assert_ne!(store.order().0, store.agents[0]);
 }
