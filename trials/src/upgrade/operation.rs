@@ -20,7 +20,7 @@ use super::servers::{ADMIN, Servers};
 use super::shards::{HOSTS, Hosts, Shards};
 use super::{Release, until};
 
-const STEPS: usize = 100;
+const STEPS: usize = 60;
 /// A step takes three seconds until the file `hurry` exists.
 const COMMANDS: &str = r#"
 [commands.work]
@@ -71,13 +71,16 @@ impl Operation {
         let before = fs::read_to_string(&self.journal)?.lines().count() / 2;
         ensure!(before < STEPS, "the operation ended before the upgrade did");
         fs::write(self.journal.with_file_name("hurry"), "")?;
-        until("the operation is done", async || {
-            let found = self.admin.list_operations(None).await?.operations;
-            let found = found.first().context("the operation is gone")?;
-            ensure!(found.paused.is_none(), "it paused: {:?}", found.paused);
-            Ok(found.status == OperationStatus::Done)
-        })
-        .await?;
+        // Each step waits for keep-alives of its node, so each has a deadline of its own.
+        for step in before..=STEPS {
+            until("the operation goes on", async || {
+                let found = self.admin.list_operations(None).await?.operations;
+                let found = found.first().context("the operation is gone")?;
+                ensure!(found.paused.is_none(), "it paused: {:?}", found.paused);
+                Ok(found.steps_done as usize > step || found.status == OperationStatus::Done)
+            })
+            .await?;
+        }
         self.probe.abort();
         if let Ok(violation) = (&mut self.probe).await {
             bail!(violation);
