@@ -18,6 +18,7 @@ pub mod guard;
 mod health;
 mod journal;
 mod lease;
+mod log;
 mod output;
 pub mod process;
 mod session;
@@ -25,4 +26,5 @@ mod step;
 pub mod supervisor;
 
 pub use config::{Config, ConfigError, DurationError, parse_duration};
+pub use log::log;
 pub use session::{AgentError, serve};

@@ -1,6 +1,6 @@
 //! The agent's session: offers its commands and its node's health, and takes the servers' orders.
 
-use std::io::{self, Write};
+use std::io;
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use tokio::time::{sleep, timeout};
 use crate::config::{Config, HealthCommand};
 use crate::health::probe;
 use crate::journal::Journal;
+use crate::log::log;
 use crate::step::run_step;
 
 /// Pause before the agent tries again to open a session, or to make its offer.
@@ -35,11 +36,6 @@ pub enum AgentError {
     /// It has no place for its journal.
     #[error("keep the journal in `{}` (`state_dir` sets another place)", .0.display())]
     Journal(PathBuf, #[source] io::Error),
-}
-
-/// Writes a line to standard error. A reader that is gone must not end the agent.
-pub(crate) fn log(line: &str) {
-    let _ = writeln!(io::stderr(), "{line}");
 }
 
 /// An agent, for the time of one session.
@@ -138,6 +134,8 @@ impl Agent {
 
     /// Works until the session is over, or a call is refused.
     async fn work(self: &Arc<Self>) -> Result<(), Error> {
+        // Kills what a lost supervisor has left, which could still take the node down.
+        drop(self.journal.try_lock());
         let since = self.make_offer().await?;
         if let Err(error) = self.journal.begin_at(since) {
             log(&format!("note: write the journal: {error}"));

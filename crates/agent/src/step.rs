@@ -17,9 +17,10 @@ use tokio::time::{interval, sleep, timeout};
 use crate::config::Recipe;
 use crate::journal::{Entry, Fate};
 use crate::lease::Line;
+use crate::log::log;
 use crate::output::{Log, last_line, last_line_of};
 use crate::process;
-use crate::session::{Agent, log};
+use crate::session::Agent;
 use crate::supervisor::{Cause, Ended, Job, STOP_TIMEOUT};
 
 const INTERRUPTED: &str = "it was interrupted";

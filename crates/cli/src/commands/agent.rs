@@ -1,7 +1,6 @@
 //! `quorate agent`: carries out steps of operations on a node, by commands that its own file lists.
 
 use std::collections::BTreeSet;
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,8 +49,7 @@ impl AgentArgs {
                             Ok(()) => format!("reloaded `{}`", self.config.display()),
                             Err(error) => format!("warning: the old configuration stays: {error:#}"),
                         };
-                        // SIGHUP also comes when the terminal is gone.
-                        let _ = writeln!(io::stderr(), "{news}");
+                        quorate_agent::log(&news);
                     }
                 }
             }

@@ -131,6 +131,18 @@ fn a_command_that_is_killed_or_takes_too_long_is_not_repeated_unasked() {
 }
 
 #[test]
+fn a_new_agent_ends_what_a_killed_one_left_although_no_step_follows() {
+    let mut host = Host::start(WORK, "");
+    let worker = host.await_id("worker");
+    let supervisor = children(host.agent.id())[0];
+    host.agent.kill();
+    signal(supervisor, Signal::KILL);
+    host.cluster.run(&["op", "cancel", "1"]).ok();
+    host.agent = spawn(&host.cluster);
+    eventually("the work ends", || (!is_alive(worker)).then_some(()));
+}
+
+#[test]
 fn daemons_outlive_their_step_and_its_agent_and_any_output_will_do() {
     let script = r#"
         sh -c 'echo $$ > talker; while test -e work.sh; do echo alive; echo >> beats; sleep 0.05; done' &
