@@ -22,6 +22,7 @@ use crate::process;
 
 /// How many steps are kept.
 const ENTRIES_MAX: usize = 100;
+/// How often to look for processes that survived the last SIGKILL.
 const KILL_ROUNDS: usize = 10;
 /// `flock` cannot be awaited.
 const LOCK_INTERVAL: Duration = Duration::from_millis(20);
@@ -117,7 +118,7 @@ impl Journal {
         undo.undoes = true;
         let undone_at = Entry::read(&self.path_of(&undo)).ok().map(|it| it.token);
         match Entry::read(&self.path_of(order)) {
-            // A restored cluster does not know of the undo.
+            // The step was undone later. Servers restored from an older snapshot order it again.
             Ok(entry) if entry.token >= first && undone_at > Some(entry.token) => {
                 Some(Fate::Unknown)
             }
@@ -194,10 +195,10 @@ impl Journal {
         }))
     }
 
-    /// Kills the command of a supervisor that has only just died. Its session id cannot have been
-    /// used again, so this also reaches processes that have changed their environment.
+    /// Kills all processes in the command's Unix session, without looking for its token. Call it
+    /// only right after its supervisor died: later, another program may have that session id.
     pub(crate) fn kill_leftovers(&self) {
-        // One may fork just before its signal arrives.
+        // A process may fork just before its signal arrives.
         for _ in 0..KILL_ROUNDS {
             let left = self.leftovers().ok().flatten();
             if !left.is_some_and(|(left, _)| process::signal_all(&left, Signal::KILL)) {

@@ -102,7 +102,7 @@ impl Step<'_> {
         // An earlier command may still be stopping, and has yet to write the journal.
         drop(self.lock().await?);
         if words.is_empty() {
-            // The step that is undone may have left the node down.
+            // There is no `undo` to run, but the aborted command may have left the node down.
             return self.await_check().await;
         }
         if self.has_taken_effect().await? {
@@ -265,7 +265,7 @@ impl Step<'_> {
         let cause = match supervised {
             Ok(Some(ended)) => return Ok(ended),
             Ok(None) => {
-                // The supervisor was killed. Taking the lock waits for the end of what it left.
+                // The supervisor was killed, but processes of its command may still run.
                 self.agent.journal.kill_leftovers();
                 drop(self.lock().await?);
                 Cause::Stopped

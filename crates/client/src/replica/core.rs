@@ -329,7 +329,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         Ok(())
     }
 
-    /// How far each other member has got in this leader's tenure.
+    /// Each follower's durable offset; `None` if it has not joined this leader's tenure.
     fn follower_offsets(&self) -> Vec<Option<u64>> {
         let members = self.assignment.iter().flat_map(|it| &it.set.members);
         let others = members.filter(|it| **it != self.member);

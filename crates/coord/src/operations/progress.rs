@@ -131,7 +131,7 @@ impl State {
                 .zip(operation.plan.steps())
                 .enumerate()
             {
-                // An abort makes finished steps wait again, and their nodes are up.
+                // After an abort, finished steps are `Waiting` for their undo. Their nodes are up.
                 let awaits_undo =
                     operation.undoes && step.phase == StepPhase::Waiting && step.failed == 0;
                 if step.attempt == 0
