@@ -1,5 +1,4 @@
-//! The agent's log on standard error. A reader that is gone or stalls must not stop the agent: its
-//! session would go on, and its node would keep passing for healthy.
+//! The agent's log on standard error. A reader that is gone or stalls must not stop the agent.
 
 use std::io::{self, Write};
 use std::sync::LazyLock;

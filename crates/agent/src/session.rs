@@ -232,6 +232,9 @@ fn is_transient(error: &Error) -> bool {
 /// It waits for servers that are away, and replaces a lost session. `config` may change meanwhile.
 /// The process has to exit when this returns.
 ///
+/// Run it and `client` on a runtime with one thread. A call that hangs, as on a dead disk, then
+/// stops the keep-alives too. Otherwise the node's last health result would count for ever.
+///
 /// # Errors
 /// The servers refuse the agent, or it has no place for its journal.
 pub async fn serve(

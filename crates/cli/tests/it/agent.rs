@@ -215,6 +215,19 @@ fn a_step_ends_before_the_session_of_its_frozen_agent_and_done_decides_about_it(
 }
 
 #[test]
+fn an_agent_that_hangs_in_a_read_counts_as_away() {
+    let host = Host::start("", "");
+    host.watch().ok();
+    let path = host.path("agent.toml");
+    std::fs::remove_file(&path).unwrap();
+    rustix::fs::mkfifoat(rustix::fs::CWD, &path, rustix::fs::Mode::RWXU).unwrap();
+    host.agent.signal(Signal::HUP);
+    eventually("the session ends", || {
+        (!host.cluster.run(&["op", "agents"]).ok().contains("n1")).then_some(())
+    });
+}
+
+#[test]
 fn a_step_that_restarts_its_agent_runs_once() {
     let mut host = Host::start(
         "echo $$ >> ran; while test ! -e killed; do sleep 0.01; done",

@@ -371,11 +371,23 @@ impl State {
         at: usize,
         phase: StepPhase,
     ) {
-        if let StepPhase::Ordered { session, .. } =
-            self.operations.operations[&number].steps[at].phase
-        {
+        let operation = &self.operations.operations[&number];
+        let (step, record) = (&operation.steps[at], &operation.steps[at].record);
+        // An abort has taken its order away, and no undo has waited for the command's end yet.
+        let is_aborted = operation.undoes
+            && record.is_unsettled
+            && !record.had_failed
+            && record.first_token == FencingToken::ZERO;
+        let agent = match step.phase {
+            StepPhase::Ordered { session, .. } => Some(session),
+            _ if is_aborted => {
+                (step.node.as_ref()).and_then(|it| Some(self.operations.agents.get(it)?.session))
+            }
+            _ => None,
+        };
+        if let Some(agent) = agent {
             // An agent that is cut off stops the command within a TTL.
-            self.note_stopping(number, at, self.session(session).map_or(0, |it| it.ttl_ms));
+            self.note_stopping(number, at, self.session(agent).map_or(0, |it| it.ttl_ms));
         }
         let mut step = self.step_mut(number, at);
         (step.phase, step.record.is_unsettled) = (phase, false);

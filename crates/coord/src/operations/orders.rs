@@ -200,7 +200,7 @@ impl State {
         let after_canary = self.text(Message::CanaryDone { steps });
         let operation = self.operation_mut(number)?;
         let keeps_pause = match order {
-            OperationOrder::Skip(_) => operation.progress.is_held,
+            OperationOrder::Skip(_) | OperationOrder::Pause => operation.progress.is_held,
             OperationOrder::Retry => operation.paused == Some(after_canary),
             _ => false,
         };

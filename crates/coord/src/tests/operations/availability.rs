@@ -293,18 +293,23 @@ fn last_of_two_contenders_is_not_taken_for_the_only_one() {
 
 #[test]
 fn node_whose_command_was_stopped_counts_until_the_command_must_be_dead() {
-    let mut store = Store::new();
-    let first = store.roll();
-    store.hand_over();
-    store.start(plan(vec![vec![restart("n2")], vec![restart("n1")]]));
-    for _ in 0..2 {
-        store.command(OperationCommand::Cancel(first)).unwrap();
+    for is_aborted in [false, true] {
+        let mut store = Store::new();
+        let first = store.roll();
+        store.hand_over();
+        store.start(plan(vec![vec![restart("n2")], vec![restart("n1")]]));
+        if is_aborted {
+            store.steer(first, OperationOrder::Abort).unwrap();
+        }
+        for _ in 0..2 {
+            store.command(OperationCommand::Cancel(first)).unwrap();
+        }
+        store.hand_over();
+        assert_eq!(store.orders(), []);
+        let due = store.world.plan().wake_at.unwrap();
+        store.world.advance(due.ms_since(store.world.now));
+        assert_eq!(store.finish(), 0);
     }
-    store.hand_over();
-    assert_eq!(store.orders(), []);
-    let due = store.world.plan().wake_at.unwrap();
-    store.world.advance(due.ms_since(store.world.now));
-    assert_eq!(store.finish(), 0);
 }
 
 #[test]

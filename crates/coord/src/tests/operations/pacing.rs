@@ -31,7 +31,9 @@ fn canary_runs_alone_and_pauses_once() {
     store
         .command(OperationCommand::Exclude(FIRST, node("n1")))
         .unwrap();
-    store.steer(FIRST, OperationOrder::Retry).unwrap();
+    for order in [OperationOrder::Pause, OperationOrder::Retry] {
+        store.steer(FIRST, order).unwrap();
+    }
     assert_eq!(store.paused(FIRST).unwrap(), "the canary step is done");
     store.steer(FIRST, OperationOrder::Resume).unwrap();
     store.hand_over();
