@@ -36,9 +36,12 @@ fn first_part(entries: &[Entry]) -> Vec<Entry> {
 /// Answers a follower, once there is something that it lacks.
 pub(crate) async fn serve(replica: &Replica<Log>, follower: &Member, last: DataPosition) -> Answer {
     let mut changes = replica.changes();
+    let version = || replica.assignment().map(|it| it.version);
+    let asked_at = version();
+    replica.note_follower(follower, last);
     let read = || {
         let lacking = |log: &Log| log.after(last).map(first_part);
-        match replica.serve_follower(follower, last, lacking) {
+        match replica.serve_follower(lacking) {
             None => Answer::Elsewhere,
             Some((Err(last), leader)) => Answer::Back { leader, last },
             Some((Ok(entries), leader)) => Answer::Entries {
@@ -51,7 +54,8 @@ pub(crate) async fn serve(replica: &Replica<Log>, follower: &Member, last: DataP
     let news = async {
         loop {
             match read() {
-                Answer::Entries { entries, .. } if entries.is_empty() => {}
+                // A change of the replica set waits for the follower's next question.
+                Answer::Entries { entries, .. } if entries.is_empty() && version() == asked_at => {}
                 answer => return answer,
             }
             let _ = changes.changed().await; // the replica holds the sender

@@ -3,7 +3,7 @@
 //!
 //! Deliberately absent: the lease. Check it before [`ReplicaCore::write`] and before a read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use quorate_types::{
@@ -21,10 +21,20 @@ struct Lead {
     token: FencingToken,
     /// The durable offsets of the copies that have joined this tenure.
     offsets: BTreeMap<Member, u64>,
-    /// For the new members of this version: the offset that they must reach.
-    barrier: Option<(Revision, u64)>,
+    /// The assignment's change of members.
+    transition: Option<Transition>,
     /// The last attempt to give slots away.
     giving: Option<Giving>,
+}
+
+/// How far a leader is with one change of members.
+#[derive(Debug)]
+struct Transition {
+    version: Revision,
+    /// The followers that have shown since the proposal that they live.
+    heard: BTreeSet<Member>,
+    /// The offset that the new members must reach. Later writes are acknowledged by both sets.
+    barrier: Option<u64>,
 }
 
 impl Lead {
@@ -132,6 +142,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
                 && assignment.set.members.contains(&self.member)
         });
         let own = own.map(|it| it.token);
+        let version = assignment.version;
         self.assignment = Some(assignment);
         self.reported = Reported::default();
         if own != self.token() {
@@ -139,6 +150,9 @@ impl<L: ReplicaLog> ReplicaCore<L> {
             if let Some(token) = own {
                 self.begin(token)?;
             }
+        }
+        if let Some(lead) = &mut self.lead {
+            lead.transition.take_if(|it| it.version != version);
         }
         Ok(())
     }
@@ -150,7 +164,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         self.lead = Some(Lead {
             token,
             offsets: BTreeMap::new(),
-            barrier: None,
+            transition: None,
             giving: None,
         });
         Ok(())
@@ -235,7 +249,8 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         Ok(Some(self.log.position()))
     }
 
-    /// Notes a follower's durable position. It counts only once that has joined this tenure.
+    /// Notes a follower's durable position, and that it lives. It counts only once it has joined
+    /// this tenure.
     pub fn note_follower(&mut self, follower: &Member, position: DataPosition) {
         if let Some(lead) = self.lead.as_mut().filter(|it| it.token == position.token) {
             // A node has one copy: this bounds the map.
@@ -243,14 +258,22 @@ impl<L: ReplicaLog> ReplicaCore<L> {
                 .retain(|it, _| it.node != follower.node || it == follower);
             let offset = lead.offsets.entry(follower.clone()).or_default();
             *offset = position.offset.max(*offset);
+            if let Some(transition) = &mut lead.transition
+                && let Some(Some(SetChange::Members(next))) =
+                    self.assignment.as_ref().map(|it| &it.change)
+                && next.members.contains(follower)
+            {
+                transition.heard.insert(follower.clone());
+            }
         }
     }
 
     /// Up to where this leader may acknowledge writes. `None` until enough members have joined.
     pub fn acknowledged(&self) -> Option<DataPosition> {
         let (lead, assignment) = (self.lead.as_ref()?, self.assignment.as_ref()?);
+        let is_joint = (lead.transition.as_ref()).is_some_and(|it| it.barrier.is_some());
         let next = match &assignment.change {
-            Some(SetChange::Members(next)) => next,
+            Some(SetChange::Members(next)) if is_joint => next,
             _ => &assignment.set,
         };
         let reached = |set: &ReplicaSet| lead.reached(set, &self.member, set.acks as usize);
@@ -376,11 +399,17 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         let version = assignment.version;
         match &assignment.change {
             Some(SetChange::Members(next)) => {
-                // Later writes are acknowledged by both sets.
-                lead.barrier.take_if(|(of, _)| *of != version);
-                let end = self.log.position().offset;
-                let (_, barrier) = *lead.barrier.get_or_insert((version, end));
+                let transition = lead.transition.get_or_insert(Transition {
+                    version,
+                    heard: BTreeSet::new(),
+                    barrier: None,
+                });
                 let others = (next.acks as usize).min(next.members.len().saturating_sub(1));
+                // In an idle shard, a follower that has just died still has every write.
+                if transition.heard.len() < others {
+                    return false;
+                }
+                let barrier = *transition.barrier.get_or_insert(self.log.position().offset);
                 lead.reached(next, &self.member, others) >= Some(barrier)
             }
             Some(SetChange::Give { .. }) => self.giving_stage() == Some(Stage::Copied),

@@ -33,7 +33,8 @@ impl<L: ReplicaLog> Locked<L> {
 /// disk. Keep them off the runtime that runs the host, or its session may expire.
 ///
 /// A leader serves clients by [`write`](Self::write) and [`read`](Self::read), each followed by
-/// [`acknowledged`](Self::acknowledged), and followers by [`serve_follower`](Self::serve_follower).
+/// [`acknowledged`](Self::acknowledged), and followers by [`note_follower`](Self::note_follower)
+/// and [`serve_follower`](Self::serve_follower).
 /// A follower copies from its [`source`](Self::source) by [`follow`](Self::follow).
 #[derive(Debug)]
 pub struct Replica<L> {
@@ -175,16 +176,11 @@ impl<L: ReplicaLog> Replica<L> {
         }
     }
 
-    /// Notes a follower's durable position, and runs `get` for what it lacks. `None` if this node
-    /// does not lead. Otherwise also returns the leader's position, which the follower needs.
-    pub fn serve_follower<T>(
-        &self,
-        follower: &Member,
-        position: DataPosition,
-        get: impl FnOnce(&L) -> T,
-    ) -> Option<(T, DataPosition)> {
+    /// Notes a follower's durable position. Call it once for each of its messages, when that
+    /// arrives: it also shows that the follower lives. A change of the replica set waits for that,
+    /// so an idle follower has to repeat its position about once a second.
+    pub fn note_follower(&self, follower: &Member, position: DataPosition) {
         let mut locked = self.lock();
-        locked.core.token()?;
         let before = locked.core.acknowledged();
         locked.core.note_follower(follower, position);
         if locked.core.acknowledged() != before {
@@ -193,6 +189,13 @@ impl<L: ReplicaLog> Replica<L> {
         if locked.is_awaited {
             self.wake_host();
         }
+    }
+
+    /// Runs `get` for what a follower lacks. `None` if this node does not lead. Otherwise also
+    /// returns the leader's position, which the follower needs.
+    pub fn serve_follower<T>(&self, get: impl FnOnce(&L) -> T) -> Option<(T, DataPosition)> {
+        let locked = self.lock();
+        locked.core.token()?;
         let log = locked.core.log();
         Some((get(log), log.position()))
     }

@@ -128,8 +128,12 @@ impl State {
             None => self.shard_leader(id),
         };
         assignment.standing = copy.map(|it| it.data);
+        let session = self.node(&replica.node).and_then(|it| it.session);
+        let has_stood = membership.standing.get(&replica.node).map(|it| it.session) == session;
         assignment.role = match replica.phase {
             _ if assignment.is_forming => ReplicaRole::Following,
+            // Its disk may be empty: then it has to queue for loading.
+            ReplicaPhase::Hosted if !has_stood => ReplicaRole::Waiting,
             ReplicaPhase::Loading { .. } if !copy.is_some_and(|it| it.is_loaded) => {
                 ReplicaRole::Loading
             }

@@ -36,6 +36,8 @@ pub(crate) struct Placed {
     pub(crate) nodes: Vec<usize>,
     /// Nodes that have its data, but are not to keep it. They come first for a new replica.
     pub(crate) spare: Vec<usize>,
+    /// Spare nodes that take the place of absent ones at once, because it cannot serve without.
+    pub(crate) standby: Vec<usize>,
     /// Nodes that have not loaded it yet, so that choosing others costs no copy.
     pub(crate) empty: Vec<usize>,
     /// Nodes that are loading it. Moving that for balance would throw their progress away.
@@ -134,6 +136,12 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
             let from = shard.nodes[at];
             // Without another node the replica stays, and with it the data.
             if let Some(to) = plan.best_for(number, shard, Some(from)) {
+                plan.move_replica(shard, from, to);
+            }
+        }
+        for to in shard.standby.clone() {
+            let mut absent = shard.nodes.iter().filter(|it| !places[**it].is_open);
+            if let Some(&from) = absent.find(|it| plan.fits(shard, to, Some(**it))) {
                 plan.move_replica(shard, from, to);
             }
         }

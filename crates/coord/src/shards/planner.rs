@@ -8,7 +8,7 @@ use quorate_types::{ClusterTime, GroupName, NodeName};
 use super::actions::{ReplicaStep, ShardAction};
 use super::placement::{Place, Placed, place};
 use super::requests::Trigger;
-use super::set_planner::{plan_set, stalled_loads};
+use super::set_planner::{plan_set, stalled_loads, standby};
 use super::{Replica, ReplicaPhase, SHARDS_MAX, Shard};
 use crate::groups::GroupId;
 use crate::plan::Draft;
@@ -85,8 +85,12 @@ fn placement_due(state: &State, set: &GroupName) -> Option<ClusterTime> {
     let moving = state.shards.moving.iter();
     let moving =
         moving.filter(|id| state.has_replica_set(**id) && state.shards.shards[*id].set == *set);
-    let stalled = moving.flat_map(|id| stalled_loads(state, *id).map(|(_, at)| at));
-    let overdue = gone.chain(stalled).filter(|at| *at > placed_at);
+    let stalled = (moving.clone()).flat_map(|id| stalled_loads(state, *id).map(|(_, at)| at));
+    let needy = moving.filter(|id| !standby(state, **id).is_empty());
+    let missed = needy
+        .flat_map(|id| state.shards.shards[id].wanted())
+        .filter_map(|node| Some(state.shards.hosts.get(node)?.away_since?.plus_ms(1)));
+    let overdue = (gone.chain(stalled).chain(missed)).filter(|at| *at > placed_at);
     requested.chain(overdue).min()
 }
 
@@ -194,6 +198,9 @@ fn assignments(
             },
             nodes: on(Replica::is_wanted),
             spare: on(|it| it.phase == ReplicaPhase::Surplus),
+            standby: (standby(state, **id).into_iter())
+                .filter_map(|node| nodes.binary_search(node).ok())
+                .collect(),
             barred: on(|it| it.phase == ReplicaPhase::Leaving),
             empty: on(|it| !it.has_data()),
             stalled: stalled.chain(queued).collect(),

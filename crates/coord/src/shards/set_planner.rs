@@ -7,6 +7,7 @@ use super::ReplicaPhase;
 use super::actions::ShardAction;
 use super::changes::SetStep;
 use super::planner::in_retiring_order;
+use super::sets::acks_of;
 use crate::groups::GroupId;
 use crate::plan::Draft;
 use crate::state::State;
@@ -28,6 +29,24 @@ pub(super) fn stalled_loads(
         }
         _ => None,
     })
+}
+
+/// The surplus members that a shard has to keep, because too few of its wanted nodes are there to
+/// acknowledge a write. Otherwise a set that shrinks would wait for the absent ones.
+pub(super) fn standby(state: &State, id: GroupId) -> Vec<&NodeName> {
+    let shard = &state.shards.shards[&id];
+    let Some(membership) = state.membership_of(id).filter(|_| shard.is_moving()) else {
+        return Vec::new();
+    };
+    let spec = &state.shards.sets[&shard.set].spec;
+    let is_open =
+        |node: &&NodeName| (state.shards.hosts.get(*node)).is_some_and(|it| it.is_open(spec));
+    if shard.wanted().filter(is_open).count() > acks_of(spec) as usize {
+        return Vec::new();
+    }
+    let surplus = (shard.replicas.iter()).filter(|it| it.phase == ReplicaPhase::Surplus);
+    let members = surplus.filter(|it| membership.set.member_on(&it.node).is_some());
+    members.map(|it| &it.node).filter(is_open).collect()
 }
 
 /// Proposes the next step for a shard's replica set, if it has one.

@@ -7,13 +7,13 @@ use quorate_coord::{
     Restore, SetStep, ShardAction, ShardCommand, State,
 };
 use quorate_types::{
-    ClusterTime, ContractVersion, DriftBound, Phase, Principal, Revision, SessionKey, Slots,
-    TenureId, Term, TraceId, WallTime,
+    ClusterTime, ContractVersion, DriftBound, Phase, Principal, Revision, SessionKey, SetChange,
+    Slots, TenureId, Term, TraceId, WallTime,
 };
 
 use super::node::Message;
 use super::{Event, TTL_MS, World};
-use crate::checkers::Verdict;
+use crate::checkers::{Verdict, Violation};
 
 const TERM: Term = Term(1);
 /// How long a server waits out a lease.
@@ -140,7 +140,38 @@ impl World {
                 Event::Message(node, life, Message::Opened(opened)),
             );
         }
+        self.check_new_sets(&before)?;
         self.check_moved_slots(&before)
+    }
+
+    /// A set must not come to depend on followers that were dead before it was proposed.
+    fn check_new_sets(&self, before: &State) -> Verdict {
+        for (name, _) in before.shards() {
+            let (Some(was), Some(is)) = (
+                before.membership(name),
+                self.backbone.state.membership(name),
+            ) else {
+                continue;
+            };
+            let Some((SetChange::Members(next), since)) = &was.change else {
+                continue;
+            };
+            let leader = before.route(name).and_then(|it| Some(it.leader?.node));
+            let live = self.nodes.iter().filter(|it| {
+                next.member_on(&it.name).is_some()
+                    && Some(&it.name) != leader.as_ref()
+                    && it.heard_ms >= since.0 + self.backbone.lag_ms
+            });
+            let needed = (next.acks as usize).min(next.members.len() - 1);
+            if is.set == *next && was.set != *next && live.count() < needed {
+                return Err(Violation {
+                    checker: "new_sets_can_serve",
+                    guarantee: "13: a change of the replica set does not stop a shard",
+                    what: format!("{name} went from {:?} to {next:?}", was.set),
+                });
+            }
+        }
+        Ok(())
     }
 
     /// Looks on the disks of each shard that has given slots away, for their keys in the new shard.

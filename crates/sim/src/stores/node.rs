@@ -96,6 +96,8 @@ pub(super) struct Node {
     pub(super) name: NodeName,
     pub(super) disk: BTreeMap<ShardKey, Log>,
     pub(super) faults: Faults,
+    /// When another node last got a message from it.
+    pub(super) heard_ms: u64,
     life: u32,
     stream: u32,
     process: Process,
@@ -107,6 +109,7 @@ impl Node {
             name: NodeName::new(&format!("n{index}")).expect("a valid name"),
             disk: BTreeMap::new(),
             faults: Faults::default(),
+            heard_ms: 0,
             life: 0,
             stream: 0,
             process: Process::default(),
@@ -371,7 +374,8 @@ impl World {
                 follower,
                 at,
             } => {
-                let core = node.process.cores.get_mut(&shard);
+                self.nodes[from.0].heard_ms = self.now_ms;
+                let core = self.nodes[index].process.cores.get_mut(&shard);
                 if let Some(core) = core.filter(|it| it.token().is_some()) {
                     core.note_follower(&follower, at);
                     let (kept, entries) = core.log().after(at, self.random.usize(1..40));

@@ -577,3 +577,42 @@ fn loss_is_not_accepted_while_a_node_opens_the_copy_that_it_brought() {
         (&None, &Some(node("d")))
     );
 }
+
+#[test]
+fn set_that_shrinks_keeps_live_nodes_if_those_that_were_to_stay_fail() {
+    for (replicas, failures) in [(1, 1), (3, 2)] {
+        let mut stores = Stores::new(&["a", "b", "c", "d", "e"], 1);
+        let set = |it: &Stores| {
+            it.world
+                .state
+                .membership(&group(LOWER))
+                .unwrap()
+                .set
+                .clone()
+        };
+        stores.ask_for(replicas);
+        while set(&stores).members.len() > replicas as usize + 1 {
+            stores.run(1);
+        }
+        let shard = stores.world.state.shard(&group(LOWER)).unwrap().clone();
+        for wanted in shard.wanted().take(failures) {
+            let session = stores.sessions.remove(wanted.as_str()).unwrap();
+            stores.world.expire(&[session]);
+        }
+        stores.run(40);
+        let set = set(&stores);
+        let live = (set.members.iter()).filter(|it| stores.sessions.contains_key(it.node.as_str()));
+        assert!(live.count() > set.acks as usize, "{set:?}");
+        assert_eq!(set.members.len(), replicas as usize, "{set:?}");
+    }
+}
+
+#[test]
+fn node_that_returns_with_an_empty_disk_copies_nothing_out_of_turn() {
+    let mut stores = Stores::new(&["a", "b", "c"], 8);
+    stores.world.expire(&[stores.sessions["c"]]);
+    stores.join("c", Vec::new());
+    let directives = stores.world.state.replica_standing(stores.sessions["c"].id);
+    let waits = |it: &&ReplicaDirective| matches!(it, ReplicaDirective::Host(it) if it.role == ReplicaRole::Waiting);
+    assert_eq!(directives.iter().filter(waits).count(), 8);
+}
