@@ -20,6 +20,7 @@ const fn row(folder: &'static str, uses: &'static [&'static str]) -> Row {
 const TABLE: &[Row] = &[
     row("types", &[]),
     row("text", &["types"]),
+    row("times", &[]),
     row("keys", &["types"]),
     row("record", &["types", "text", "keys"]),
     row("consensus", &["types"]),
@@ -33,6 +34,7 @@ const TABLE: &[Row] = &[
         "server",
         &[
             "types",
+            "times",
             "text",
             "keys",
             "record",
@@ -45,13 +47,14 @@ const TABLE: &[Row] = &[
         ],
     ),
     row("client", &["types", "wire"]),
-    row("agent", &["client"]),
+    row("agent", &["times", "client"]),
     row("store", &["client"]),
     // The SDK's API uses `types` and `wire`; `member plan` gets quorum shapes from `consensus`.
     row(
         "cli",
         &[
             "types",
+            "times",
             "text",
             "record",
             "consensus",

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_client::{NameError, NodeName};
+use quorate_times::{TimeError, parse_duration};
 use serde::Deserialize;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
@@ -66,7 +67,7 @@ pub enum ConfigError {
     EmptyCommand(String),
     /// The named command has an invalid timeout.
     #[error("command `{0}`")]
-    Timeout(String, #[source] DurationError),
+    Timeout(String, #[source] TimeError),
     /// The node's name is invalid.
     #[error("`node`")]
     Node(#[from] NameError),
@@ -126,7 +127,7 @@ fn check_command<const N: usize>(
     }
     for text in times.into_iter().flatten() {
         let time = parse_duration(text).and_then(|time| match time.is_zero() {
-            true => Err(DurationError::Zero(text.clone())),
+            true => Err(TimeError::Zero(text.clone())),
             false => Ok(time),
         });
         time.map_err(|error| ConfigError::Timeout(name.to_owned(), error))?;
@@ -153,45 +154,4 @@ impl HealthCommand {
     pub(crate) fn timeout(&self) -> Duration {
         time_or(self.timeout.as_ref(), DEFAULT_HEALTH_TIMEOUT)
     }
-}
-
-/// Why a text in a file or a flag is not a duration.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum DurationError {
-    /// It does not start with a number.
-    #[error("`{0}` is not a time: write 500ms, 10s, 2m or 1h")]
-    Number(String),
-    /// Its unit is unknown.
-    #[error("`{0}` is not a unit: write ms, s, m, h or d")]
-    Unit(String),
-    /// Its milliseconds overflow.
-    #[error("`{0}` is too long")]
-    TooLong(String),
-    /// It is zero, where nothing could run in that time.
-    #[error("`{0}` is too short: write at least 1ms")]
-    Zero(String),
-}
-
-/// Parses `250ms`, `10s`, `2m`, `1h`; a bare number is seconds.
-///
-/// # Errors
-/// [`DurationError`]: the text is not such a time.
-pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
-    let digits = text
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(text.len());
-    let number: u64 = text[..digits]
-        .parse()
-        .map_err(|_| DurationError::Number(text.to_owned()))?;
-    let milliseconds = match &text[digits..] {
-        "ms" => Some(number),
-        "" | "s" => number.checked_mul(1_000),
-        "m" => number.checked_mul(60_000),
-        "h" => number.checked_mul(3_600_000),
-        "d" => number.checked_mul(24 * 3_600_000),
-        other => return Err(DurationError::Unit(other.to_owned())),
-    };
-    milliseconds
-        .map(Duration::from_millis)
-        .ok_or_else(|| DurationError::TooLong(text.to_owned()))
 }

@@ -25,6 +25,6 @@ mod session;
 mod step;
 pub mod supervisor;
 
-pub use config::{Config, ConfigError, DurationError, parse_duration};
+pub use config::{Config, ConfigError};
 pub use log::log;
 pub use session::{AgentError, serve};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-pub(crate) use quorate_agent::parse_duration as duration;
+pub(crate) use quorate_times::parse_duration as duration;
 
 use crate::commands::{
     access, agent, approvals, audit, completion, contend, contract, dev, group, guard, import, kv,
@@ -354,27 +354,6 @@ mod tests {
     fn variables_that_others_set_are_passed_over() {
         assert!(is_meant(None) && is_meant(Some("2379")) && is_meant(Some("http://a")));
         assert!(!is_meant(Some("")) && !is_meant(Some("tcp://10.0.0.1:2379")));
-    }
-
-    #[test]
-    fn times_are_read_with_their_units() {
-        let check = |text, ms| assert_eq!(duration(text), Ok(Duration::from_millis(ms)), "{text}");
-        check("250ms", 250);
-        check("10", 10_000);
-        check("10s", 10_000);
-        check("2m", 120_000);
-        check("1h", 3_600_000);
-        for bad in [
-            "",
-            "s",
-            "1.5s",
-            "10 s",
-            "-1s",
-            "99999999999999999999s",
-            "18446744073709551615h",
-        ] {
-            assert!(duration(bad).is_err(), "{bad}");
-        }
     }
 
     #[test]

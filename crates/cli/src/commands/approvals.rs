@@ -2,10 +2,8 @@
 
 use quorate_client::api::{ChangeList, Decided, Decision, Override, WaitingChange};
 use quorate_types::ChangeNumber;
-use time::{Duration, OffsetDateTime};
 
 use super::access::needed;
-use super::why::time_of_day;
 use crate::args::{Careful, shown};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
@@ -109,9 +107,7 @@ fn find(changes: &ChangeList, number: u64) -> anyhow::Result<&WaitingChange> {
 
 /// A time of the servers' clocks.
 pub(crate) fn at(unix_ms: u64) -> String {
-    let since = Duration::milliseconds(i64::try_from(unix_ms).unwrap_or(i64::MAX));
-    let at = OffsetDateTime::UNIX_EPOCH.checked_add(since);
-    at.map_or_else(|| "-".to_owned(), time_of_day)
+    quorate_times::format_timestamp(unix_ms).unwrap_or_else(|| "-".to_owned())
 }
 
 fn names<T: ToString>(names: &[T]) -> String {

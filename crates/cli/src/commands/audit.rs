@@ -13,6 +13,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use quorate_client::Client;
 use quorate_client::api::{AccessChange, RecordPage};
 use quorate_record::{Item, Subject};
+use quorate_times::{TimeError, parse_timestamp};
 use quorate_types::{GroupName, WallTime};
 
 use crate::args::{duration, shown};
@@ -154,38 +155,23 @@ fn keeping(text: &str) -> Result<Keeping, String> {
     Ok(Keeping(u64::try_from(time.as_millis()).ok()))
 }
 
-fn now() -> WallTime {
+pub(super) fn now() -> WallTime {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     let ms = since.unwrap_or_default().as_millis();
     WallTime(u64::try_from(ms).unwrap_or(u64::MAX))
 }
 
-/// Reads how long ago, or a time in UTC.
+/// Reads how long ago, or a date with a time.
 fn moment(text: &str) -> Result<WallTime, String> {
-    if let Ok(ago) = duration(text) {
-        let ago = u64::try_from(ago.as_millis()).unwrap_or(u64::MAX);
-        return Ok(WallTime(now().0.saturating_sub(ago)));
+    match duration(text) {
+        Ok(ago) => {
+            let ago = u64::try_from(ago.as_millis()).unwrap_or(u64::MAX);
+            Ok(WallTime(now().0.saturating_sub(ago)))
+        }
+        Err(TimeError::Duration(_)) => (parse_timestamp(text).map(WallTime))
+            .map_err(|error| format!("{error}; or how long ago, as in 30m or 1d")),
+        Err(error) => Err(error.to_string()),
     }
-    let wrong = || format!("`{text}` is not a time: write 30m or 1d, or in UTC 2026-12-01T10:00");
-    let (date, clock) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
-    let numbers = |text: &str, between: char| -> Option<Vec<i32>> {
-        text.split(between).map(|part| part.parse().ok()).collect()
-    };
-    let date = numbers(date, '-').ok_or_else(wrong)?;
-    let clock = numbers(clock.trim_end_matches('Z'), ':').ok_or_else(wrong)?;
-    let ([year, month, day], [hour, minute, rest @ ..]) = (date.as_slice(), clock.as_slice())
-    else {
-        return Err(wrong());
-    };
-    let small = |number: &i32| u8::try_from(*number).ok();
-    let at = || {
-        let month = time::Month::try_from(small(month)?).ok()?;
-        let date = time::Date::from_calendar_date(*year, month, small(day)?).ok()?;
-        let second = rest.first().map_or(Some(0), small)?;
-        let at = date.with_hms(small(hour)?, small(minute)?, second).ok()?;
-        u64::try_from(at.assume_utc().unix_timestamp()).ok()
-    };
-    Ok(WallTime(at().ok_or_else(wrong)? * 1_000))
 }
 
 impl AuditArgs {

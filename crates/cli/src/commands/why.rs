@@ -1,12 +1,10 @@
 //! `quorate why GROUP`: why this node leads, and why the others do not.
 
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use quorate_client::GroupName;
 use quorate_client::api::{Explanation, Phase};
 use serde::Serialize;
-use time::OffsetDateTime;
 
 use super::audit;
 use crate::context::{Context, group_name, word};
@@ -112,7 +110,7 @@ fn print(why: &Explanation) -> anyhow::Result<()> {
             "ENDED AT (UTC)",
             "ENDED BY",
         ]);
-        let now = OffsetDateTime::now_utc();
+        let now = audit::now();
         for past in &why.history {
             let ago_ms = why.cluster_time_ms.saturating_sub(past.ended_ms);
             table.row([
@@ -121,7 +119,7 @@ fn print(why: &Explanation) -> anyhow::Result<()> {
                 or_dash(past.node.as_ref()),
                 seconds(past.ended_ms.saturating_sub(past.began_ms)),
                 seconds(ago_ms),
-                time_of_day(now - Duration::from_millis(ago_ms)),
+                super::approvals::at(now.0.saturating_sub(ago_ms)),
                 match past.revoked_for {
                     Some(why) => format!("{}, revoked: {}", word(&past.cause), word(&why)),
                     None => word(&past.cause),
@@ -141,11 +139,6 @@ fn print(why: &Explanation) -> anyhow::Result<()> {
         }
     }
     Ok(())
-}
-
-pub(super) fn time_of_day(at: OffsetDateTime) -> String {
-    let (hour, minute, second) = at.to_hms();
-    format!("{} {hour:02}:{minute:02}:{second:02}", at.date())
 }
 
 fn seconds(ms: u64) -> String {

@@ -130,31 +130,12 @@ pub(super) fn watch_progress_interval(text: Option<&str>) -> Result<Duration, Co
         })
 }
 
-/// Parses a time as etcd's flags do: numbers with units, or a bare number of hours.
+/// A bare number means hours here, as in etcd's flags.
 fn duration(text: &str) -> Option<Duration> {
     if let Ok(hours) = text.parse::<u32>() {
         return Some(Duration::from_secs(u64::from(hours) * 3_600));
     }
-    let mut rest = text;
-    let mut sum = Duration::ZERO;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit())?;
-        let number: u32 = rest[..digits].parse().ok()?;
-        rest = &rest[digits..];
-        let letters = rest
-            .find(|c: char| !c.is_ascii_alphabetic())
-            .unwrap_or(rest.len());
-        let unit = match &rest[..letters] {
-            "ms" => Duration::from_millis(1),
-            "s" => Duration::from_secs(1),
-            "m" => Duration::from_secs(60),
-            "h" => Duration::from_secs(3_600),
-            _ => return None,
-        };
-        sum = sum.checked_add(unit.checked_mul(number)?)?;
-        rest = &rest[letters..];
-    }
-    Some(sum)
+    quorate_times::parse_duration(text).ok()
 }
 
 #[cfg(test)]

@@ -1,0 +1,146 @@
+//! Reads times and durations as people write them, the same way in flags and in files.
+
+use std::time::Duration;
+
+use jiff::civil::DateTime;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::TimeZone;
+use jiff::{Span, SpanRelativeTo, Timestamp};
+
+/// Why a text is not a duration or a time.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TimeError {
+    /// It cannot be read as a duration.
+    #[error("`{0}` is not a time: write 500ms, 10s, 2m, 1h30m or 7d")]
+    Duration(String),
+    /// It counts months or years.
+    #[error("`{0}` is ambiguous, because months and years differ in length: write days")]
+    Calendar(String),
+    /// It is below zero.
+    #[error("`{0}` is negative")]
+    Negative(String),
+    /// It is zero, where nothing could run in that time.
+    #[error("`{0}` is too short: write at least 1ms")]
+    Zero(String),
+    /// It cannot be read as a date with a time.
+    #[error("`{0}` is not a time: write 2026-12-01T10:00 in UTC, or 2026-12-01T11:00:00+01:00")]
+    Timestamp(String),
+    /// It names a zone, but not the offset.
+    #[error("`{0}` is ambiguous, because a zone's offset changes: write the offset, as in +01:00")]
+    Zone(String),
+}
+
+/// Reads `250ms`, `1.5s`, `1h30m` or `7d`. A bare number is seconds, and a day has 24 hours.
+///
+/// # Errors
+/// [`TimeError`]: the text is no such duration.
+pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
+    let trimmed = text.trim();
+    if let Ok(seconds) = trimmed.parse::<u64>()
+        && seconds.checked_mul(1_000).is_some()
+    {
+        return Ok(Duration::from_secs(seconds));
+    }
+    // `10:30` could be hours or minutes, so the parser's clock notation is left out.
+    let span = trimmed.parse::<Span>().ok().filter(|_| !text.contains(':'));
+    let span = span.ok_or_else(|| TimeError::Duration(text.to_owned()))?;
+    let signed = span.to_duration(SpanRelativeTo::days_are_24_hours());
+    let signed = signed.map_err(|_| TimeError::Calendar(text.to_owned()))?;
+    Duration::try_from(signed).map_err(|_| TimeError::Negative(text.to_owned()))
+}
+
+/// Reads RFC 3339, and returns milliseconds since 1970. Seconds, or the whole time of day, may be
+/// left out. Without an offset it is UTC.
+///
+/// # Errors
+/// [`TimeError`]: the text is no such time.
+pub fn parse_timestamp(text: &str) -> Result<u64, TimeError> {
+    let trimmed = text.trim();
+    let wrong = || TimeError::Timestamp(text.to_owned());
+    let pieces = Pieces::parse(trimmed).map_err(|_| wrong())?;
+    let zone = match pieces.to_numeric_offset() {
+        Some(offset) => offset.to_time_zone(),
+        None if pieces.time_zone_annotation().is_some() => {
+            return Err(TimeError::Zone(text.to_owned()));
+        }
+        None => TimeZone::UTC,
+    };
+    let civil = DateTime::from_parts(pieces.date(), pieces.time().unwrap_or_default());
+    let at = zone.to_timestamp(civil).map_err(|_| wrong())?;
+    u64::try_from(at.as_millisecond()).map_err(|_| wrong())
+}
+
+/// Writes milliseconds since 1970 as `2026-12-01 10:00:05`, in UTC. `None` after the year 9999.
+#[must_use]
+pub fn format_timestamp(unix_ms: u64) -> Option<String> {
+    let at = Timestamp::from_millisecond(i64::try_from(unix_ms).ok()?).ok()?;
+    Some(at.strftime("%Y-%m-%d %H:%M:%S").to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_are_read_with_their_units() {
+        for (text, ms) in [
+            ("250ms", 250),
+            ("10", 10_000),
+            (" 10 s ", 10_000),
+            ("1.5s", 1_500),
+            ("0s", 0),
+            ("1h30m", 5_400_000),
+            ("36500d", 36_500 * 86_400_000),
+        ] {
+            assert_eq!(
+                parse_duration(text),
+                Ok(Duration::from_millis(ms)),
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn refusals_name_their_cause() {
+        for (text, why) in [
+            ("", "not a time"),
+            ("1M", "not a time"),
+            ("01:30:00", "not a time"),
+            ("18446744073709551615", "not a time"),
+            ("2 months", "differ in length"),
+            ("-1s", "negative"),
+        ] {
+            let error = parse_duration(text).unwrap_err().to_string();
+            assert!(error.contains(why), "{error}");
+        }
+        let zoned = "2026-10-25T02:30[Europe/Berlin]";
+        assert_eq!(parse_timestamp(zoned), Err(TimeError::Zone(zoned.into())));
+        for text in [
+            "",
+            "soon",
+            "2026-13-01",
+            "2026-12-01T25:00",
+            "10:00",
+            "1969-01-01",
+        ] {
+            assert_eq!(
+                parse_timestamp(text),
+                Err(TimeError::Timestamp(text.into()))
+            );
+        }
+    }
+
+    #[test]
+    fn timestamps_keep_their_offset_and_fraction() {
+        for (text, ms) in [
+            ("2026-12-01", 1_796_083_200_000),
+            ("2026-12-01T10:00", 1_796_119_200_000),
+            ("2026-12-01 10:00:05Z", 1_796_119_205_000),
+            ("2026-12-01T11:00:05.250+01:00", 1_796_119_205_250),
+        ] {
+            assert_eq!(parse_timestamp(text), Ok(ms), "{text}");
+        }
+        let written = format_timestamp(1_796_119_205_250);
+        assert_eq!(written.as_deref(), Some("2026-12-01 10:00:05"));
+    }
+}
