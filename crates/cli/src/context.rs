@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls};
+use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls, TlsFiles};
 use quorate_types::{GroupName, NodeName};
 use serde::Serialize;
 
@@ -79,11 +79,20 @@ impl Context {
         endpoints: &[String],
         certificates: Certificates,
     ) -> anyhow::Result<Client> {
-        let client = Client::lazy(endpoints, self.options(certificates)?)?;
-        Ok(client)
+        let certificates = Certificates {
+            cacert: certificates.cacert.or(self.global.cacert.clone()),
+            cert: certificates.cert.or(self.global.cert.clone()),
+            key: certificates.key.or(self.global.key.clone()),
+        };
+        let client = Client::lazy(endpoints, self.options(&certificates)?)?;
+        let identity = certificates.cert.zip(certificates.key);
+        Ok(match certificates.cacert {
+            Some(ca) => client.with_tls_files(TlsFiles { ca, identity }),
+            None => client,
+        })
     }
 
-    fn options(&self, certificates: Certificates) -> anyhow::Result<ClientOptions> {
+    fn options(&self, certificates: &Certificates) -> anyhow::Result<ClientOptions> {
         let read = |path: &Option<PathBuf>| match path {
             None => Ok(None),
             Some(path) => match input::read(path) {
@@ -95,9 +104,9 @@ impl Context {
             },
         };
         let (ca, cert, key) = (
-            read(&certificates.cacert.or(self.global.cacert.clone()))?,
-            read(&certificates.cert.or(self.global.cert.clone()))?,
-            read(&certificates.key.or(self.global.key.clone()))?,
+            read(&certificates.cacert)?,
+            read(&certificates.cert)?,
+            read(&certificates.key)?,
         );
         let mut options = ClientOptions {
             timeout: self.global.timeout,

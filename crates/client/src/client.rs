@@ -1,13 +1,14 @@
 //! A client of the whole cluster. Any server will do; it finds one that answers.
 
 mod admin;
+mod endpoint;
 pub(crate) mod operations;
 mod replicas;
 mod shards;
 
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -17,6 +18,9 @@ use quorate_wire::api::{ApiError, ApiErrorKind, CONTRACT, Mutation};
 use quorate_wire::{ApiClient, ClientTls, ConnectOptions};
 use tokio::time::Instant;
 
+use self::endpoint::Endpoint;
+pub use self::endpoint::TlsFiles;
+pub(crate) use self::endpoint::Traffic;
 use crate::backoff::{Backoff, request_id};
 use crate::deadline::Deadline;
 use crate::error::{Error, ErrorKind};
@@ -74,6 +78,7 @@ impl Default for ClientOptions {
 pub struct Client {
     inner: Arc<Inner>,
     login: Option<Arc<Login>>,
+    tls_files: Option<Arc<TlsFiles>>,
 }
 
 impl std::fmt::Debug for Client {
@@ -84,17 +89,10 @@ impl std::fmt::Debug for Client {
 }
 
 struct Inner {
-    servers: Vec<Server>,
+    servers: Vec<Endpoint>,
     /// The server that answered last: the next call starts there.
     preferred: AtomicUsize,
     options: ClientOptions,
-}
-
-struct Server {
-    address: String,
-    api: ApiClient,
-    /// Whether it has answered, and nothing failed since.
-    answers: AtomicBool,
 }
 
 impl Client {
@@ -130,18 +128,11 @@ impl Client {
             tls: options.tls.clone(),
             connect_timeout: options.connect_timeout,
         };
-        let server = |address: String| match ApiClient::lazy(&address, &connect) {
-            Ok(api) => Ok(Server {
-                address,
-                api,
-                answers: AtomicBool::new(false),
-            }),
-            Err(error) => Err(Error::api("connect", error)),
-        };
-        let servers: Vec<Server> = endpoints
+        let servers: Vec<Endpoint> = endpoints
             .into_iter()
-            .map(|address| server(address.into()))
-            .collect::<Result<_, _>>()?;
+            .map(|address| Endpoint::new(address.into(), connect.clone()))
+            .collect::<Result<_, _>>()
+            .map_err(|error| Error::api("connect", error))?;
         if servers.is_empty() {
             return Err(Error::new(
                 ErrorKind::Invalid,
@@ -157,6 +148,7 @@ impl Client {
                 options,
             }),
             login: None,
+            tls_files: None,
         })
     }
 
@@ -171,19 +163,37 @@ impl Client {
         }
     }
 
+    /// The same client, which reads its certificates again from these files when a connection
+    /// fails. So they can be renewed while it runs.
+    #[must_use]
+    pub fn with_tls_files(self, files: TlsFiles) -> Self {
+        Self {
+            tls_files: Some(Arc::new(files)),
+            ..self
+        }
+    }
+
     pub(crate) fn login(&self) -> Option<&Login> {
         self.login.as_deref()
     }
 
     /// The server at a position, called on behalf of this client's user.
     pub(crate) async fn server_as_user(&self, at: usize) -> Result<ApiClient, ApiError> {
-        let (_, api) = self.server(at);
+        self.connection_as_user(at, Traffic::Calls).await
+    }
+
+    pub(crate) async fn connection_as_user(
+        &self,
+        at: usize,
+        traffic: Traffic,
+    ) -> Result<ApiClient, ApiError> {
+        let api = self.endpoint(at).api(traffic);
         let Some(login) = self.login() else {
-            return Ok(api.clone());
+            return Ok(api);
         };
         match login.token(api.channel()).await {
-            Ok(Some(token)) => Ok(api.clone().with_token(&token)),
-            Ok(None) => Ok(api.clone()),
+            Ok(Some(token)) => Ok(api.with_token(&token)),
+            Ok(None) => Ok(api),
             // Asking for a token changes nothing.
             Err(status) => Err(quorate_wire::error_of(&status).of_read()),
         }
@@ -222,25 +232,45 @@ impl Client {
         self.inner.preferred.load(Ordering::Relaxed)
     }
 
+    /// Notes that a server has answered: the next call starts there.
     pub(crate) fn prefer(&self, at: usize) {
+        self.endpoint(at).note_answer();
         self.inner
             .preferred
             .store(at % self.server_count(), Ordering::Relaxed);
     }
 
-    /// The server at a position; positions wrap around the list.
-    pub(crate) fn server(&self, at: usize) -> (&str, &ApiClient) {
-        let server = &self.inner.servers[at % self.server_count()];
-        (&server.address, &server.api)
+    /// Positions wrap around the list.
+    fn endpoint(&self, at: usize) -> &Endpoint {
+        &self.inner.servers[at % self.server_count()]
+    }
+
+    /// The server at a position.
+    pub(crate) fn server(&self, at: usize) -> (&str, ApiClient) {
+        let endpoint = self.endpoint(at);
+        (&endpoint.address, endpoint.api(Traffic::Calls))
+    }
+
+    /// Reconnects if a failure may be due to the server behind an endpoint, or to a certificate.
+    pub(crate) fn note_failure(&self, at: usize, kind: ApiErrorKind) {
+        use ApiErrorKind::{Behind, NoLeader, Unreachable, Witness};
+        let is_refusal = matches!(kind, Behind | NoLeader | Witness);
+        if is_refusal {
+            self.endpoint(at).note_answer();
+        }
+        if is_refusal || kind == Unreachable || kind.may_be_applied() {
+            self.endpoint(at).renew(self.tls_files.as_deref());
+        }
     }
 
     /// Whether a server answers. Probes it if that is not known: the kernel accepts connections and
     /// requests even for a process that is stopped.
     pub(crate) async fn answers(&self, at: usize, left: Duration) -> bool {
-        let server = &self.inner.servers[at % self.server_count()];
+        let server = self.endpoint(at);
         if !server.answers.load(Ordering::Relaxed) {
             // The cheapest call; `status`, for one, counts all groups.
-            let asked = server.api.contract(2 * PROOF_MAX);
+            let api = server.api(Traffic::Calls);
+            let asked = api.contract(2 * PROOF_MAX);
             let is_there = match tokio::time::timeout(PROOF_MAX.min(left), asked).await {
                 // An etcd server does not know the call, but it answers.
                 Ok(Err(error)) => error.kind != ApiErrorKind::Unreachable,
@@ -253,7 +283,7 @@ impl Client {
 
     /// Marks a server as not answering, until it is probed again.
     pub(crate) fn doubt(&self, at: usize) {
-        let server = &self.inner.servers[at % self.server_count()];
+        let server = self.endpoint(at);
         server.answers.store(false, Ordering::Relaxed);
     }
 
@@ -334,6 +364,7 @@ impl Client {
                         }
                         Err(error) => error,
                     };
+                    self.note_failure(from, error.kind);
                     if error.kind.may_be_applied() {
                         maybe_applied = true;
                     } else {

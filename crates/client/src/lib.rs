@@ -56,7 +56,7 @@ mod shards;
 mod steps;
 mod watch;
 
-pub use client::{Client, ClientOptions};
+pub use client::{Client, ClientOptions, TlsFiles};
 pub use clock::now as boot_time;
 pub use error::{Error, ErrorKind};
 pub use fence::{Fence, FenceError};

@@ -112,6 +112,7 @@ async fn follow_forever(
         let before = table.borrow().revision;
         let Err(error) = follow(client, at, set, table).await;
         tracing::debug!(%error, "the watch of routes broke off");
+        client.note_failure(at, error.kind);
         if !client.renews_token(&error) && !error.kind.is_transient() {
             table.send_modify(|table| table.error = Some(error));
         }

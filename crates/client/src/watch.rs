@@ -176,6 +176,7 @@ impl Watcher {
             let Ok(error) = ended else { return };
             let (address, _) = self.client.server(at);
             tracing::debug!(server = address, kind = error.kind.code(), %error, "watch broke off");
+            self.client.note_failure(at, error.kind);
             if self.request.min_revision > before {
                 failures = 0;
                 backoff.reset();

@@ -27,6 +27,10 @@ use crate::convert::{bad_answer, error_of};
 use crate::proto;
 use crate::proto::quorate_client::QuorateClient;
 
+/// The most that HTTP/2 allows. Each stream has its own window, so with less, a few watches that
+/// nobody reads would stop all other calls.
+const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
+
 /// PEM contents for TLS. For keys on curve P-521, the program must install a default provider of
 /// rustls that supports them.
 #[derive(Clone, Default)]
@@ -182,6 +186,7 @@ impl ApiClient {
             .map_err(|why| bad(&why))?
             .connect_timeout(options.connect_timeout)
             .tcp_nodelay(true)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .tcp_keepalive(Some(Duration::from_secs(10)))
             .http2_keep_alive_interval(Duration::from_secs(5))
             .keep_alive_timeout(Duration::from_secs(5));

@@ -18,7 +18,7 @@ pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions};
 pub use connection::{PolledLast, Unvectored};
 pub use convert::{error_of, never_sent};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
-pub use service::{refusal, routes};
+pub use service::{grpc_timeout, refusal, routes};
 pub use small_buffers::SmallBuffers;
 
 mod proto {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_types::{Principal, TraceId};
 use tokio_stream::StreamExt;
+use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -23,6 +24,7 @@ pub fn routes(api: Arc<dyn Api>) -> Routes {
     Routes::new(
         server
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .accept_compressed(CompressionEncoding::Gzip)
             .max_encoding_message_size(NODE_DOWN_BYTES_MAX),
     )
 }
@@ -43,7 +45,7 @@ fn caller<T>(request: &Request<T>) -> Caller {
         principal: principal
             .unwrap_or_else(|| Principal::new("anonymous").expect("it is a valid name")),
         trace: text("traceparent").and_then(trace).unwrap_or_default(),
-        timeout: text("grpc-timeout").and_then(timeout),
+        timeout: text("grpc-timeout").and_then(grpc_timeout),
     }
 }
 
@@ -57,7 +59,8 @@ fn trace(traceparent: &str) -> Option<TraceId> {
 }
 
 /// A gRPC timeout: up to eight digits and a unit.
-fn timeout(text: &str) -> Option<Duration> {
+#[must_use]
+pub fn grpc_timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     if digits.len() > 8 {
         return None;
@@ -522,12 +525,12 @@ mod tests {
 
     #[test]
     fn timeouts_and_traces_are_read_as_their_formats_say() {
-        assert_eq!(timeout("250m"), Some(Duration::from_millis(250)));
-        assert_eq!(timeout("3S"), Some(Duration::from_secs(3)));
-        assert_eq!(timeout("S"), None);
-        assert_eq!(timeout(""), None);
-        assert_eq!(timeout("999999999S"), None);
-        assert_eq!(timeout("1é"), None);
+        assert_eq!(grpc_timeout("250m"), Some(Duration::from_millis(250)));
+        assert_eq!(grpc_timeout("3S"), Some(Duration::from_secs(3)));
+        assert_eq!(grpc_timeout("S"), None);
+        assert_eq!(grpc_timeout(""), None);
+        assert_eq!(grpc_timeout("999999999S"), None);
+        assert_eq!(grpc_timeout("1é"), None);
         let id = "4bf92f3577b34da6a3ce929d0e0e4736";
         assert_eq!(
             trace(&format!("00-{id}-00f067aa0ba902b7-01")).map(|id| id.to_string()),

@@ -130,6 +130,7 @@ impl Kv {
                 token_renewed = true;
                 continue;
             }
+            failed.note_at(&self.client, at);
             if failed.may_be_applied() {
                 self.client.doubt(at);
             } else {

@@ -3,6 +3,7 @@
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use tonic::{Code, Status};
 
+use crate::client::Client;
 use crate::error::{Error, ErrorKind};
 
 /// Why the key space refused a call, for programs that react to it.
@@ -116,6 +117,19 @@ impl Attempt {
             Self::Api(_) => KvFault::Other,
             Self::Kv(_, refusal) => refusal.fault,
         }
+    }
+
+    /// Lets the client reconnect to the server at position `at`, if that may help.
+    pub(super) fn note_at(&self, client: &Client, at: usize) {
+        let kind = match self {
+            Self::Api(error) => error.kind,
+            Self::Kv(_, it) if it.message.ends_with("no leader") => ApiErrorKind::NoLeader,
+            _ if self.may_be_applied() || self.fault() == KvFault::Unreachable => {
+                ApiErrorKind::Unreachable
+            }
+            Self::Kv(..) => return,
+        };
+        client.note_failure(at, kind);
     }
 
     pub(super) fn retry_after(&self) -> Option<std::time::Duration> {

@@ -192,6 +192,7 @@ impl Watcher {
             };
             let (address, _) = self.kv.client.server(at);
             tracing::debug!(server = address, why = %attempt, "watch broke off");
+            attempt.note_at(&self.kv.client, at);
             if self.next_revision > before {
                 failures = 0;
                 backoff.reset();

@@ -20,7 +20,7 @@ use super::pace::Pace;
 use super::requests::{Requests, Work};
 use super::{Opened, SessionEvent, SessionOptions, Shared, instant_of};
 use crate::backoff::{Backoff, request_id};
-use crate::client::Client;
+use crate::client::{Client, Traffic};
 use crate::clock;
 use crate::error::{Error, ErrorKind};
 
@@ -30,6 +30,8 @@ const UP_MAX: usize = 256;
 const BURST_MAX: usize = 512;
 /// Most untaken events before the owner counts as unhealthy, unless it keeps taking some.
 const BACKLOG_MAX: usize = 100_000;
+/// After each server has failed this often in a row, the log says why.
+const WARNING_ROUNDS: usize = 8;
 /// How long the driver tries to close a dropped session.
 const ABANDON_MAX: Duration = Duration::from_secs(2);
 
@@ -321,7 +323,13 @@ impl Driver {
             Some(_) => (self.ttl / 3).clamp(Duration::from_millis(200), Duration::from_secs(2)),
         };
         let (client, at) = (self.client.clone(), self.at);
-        let connect = async move { connect(client.server_as_user(at).await?, hello).await };
+        let connect = async move {
+            connect(
+                client.connection_as_user(at, Traffic::Sessions).await?,
+                hello,
+            )
+            .await
+        };
         Box::pin(async move {
             let answer = tokio::time::timeout(timeout, connect).await;
             let late = || {
@@ -417,6 +425,12 @@ impl Driver {
     fn broken(&mut self, error: &ApiError) {
         let (address, _) = self.client.server(self.at);
         tracing::debug!(server = address, kind = error.kind.code(), %error, "session detached");
+        if self.failures + 1 == WARNING_ROUNDS * self.client.server_count()
+            && error.kind != ApiErrorKind::NodeLive
+        {
+            tracing::warn!(target: "quorate_client::unreachable", server = address, %error, "no server takes the session; still trying");
+        }
+        self.client.note_failure(self.at, error.kind);
         self.pace.broken();
         self.requests.stream_broken();
         self.at += 1;

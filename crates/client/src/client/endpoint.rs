@@ -1,0 +1,125 @@
+//! The connections to one endpoint, and when they are made anew.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+use quorate_wire::api::ApiError;
+use quorate_wire::{ApiClient, ClientTls, ConnectOptions};
+
+/// Least time between two renewals, so that calls which fail together share one.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The files from which a client's [`ClientTls`] was read.
+#[derive(Clone, Debug)]
+pub struct TlsFiles {
+    /// The CA certificate that verifies the servers.
+    pub ca: PathBuf,
+    /// The client's certificate and its key, if it has one.
+    pub identity: Option<(PathBuf, PathBuf)>,
+}
+
+impl TlsFiles {
+    /// Reads the files again, and says whether any has changed.
+    fn refresh(&self, tls: &mut ClientTls) -> bool {
+        let mut has_changed = false;
+        let mut read = |path: &Path, pem: &mut Vec<u8>| {
+            // A pipe can be read only once.
+            let found = path.is_file().then(|| std::fs::read(path).ok()).flatten();
+            if let Some(found) = found.filter(|it| it != pem) {
+                (*pem, has_changed) = (found, true);
+            }
+        };
+        read(&self.ca, &mut tls.ca_pem);
+        if let Some(((cert, key), identity)) = self.identity.as_ref().zip(tls.identity.as_mut()) {
+            read(cert, &mut identity.cert_pem);
+            read(key, &mut identity.key_pem);
+        }
+        has_changed
+    }
+}
+
+/// Which connection to use. Sessions have their own, so that no keep-alive waits behind a large
+/// request.
+#[derive(Clone, Copy)]
+pub(crate) enum Traffic {
+    Calls,
+    Sessions,
+}
+
+/// Both connect on first use.
+struct Connections {
+    calls: ApiClient,
+    sessions: ApiClient,
+    options: ConnectOptions,
+    renewed_at: Instant,
+    has_answered: bool,
+}
+
+impl Connections {
+    fn new(address: &str, options: ConnectOptions) -> Result<Self, ApiError> {
+        Ok(Self {
+            calls: ApiClient::lazy(address, &options)?,
+            sessions: ApiClient::lazy(address, &options)?,
+            options,
+            renewed_at: Instant::now(),
+            has_answered: false,
+        })
+    }
+}
+
+pub(super) struct Endpoint {
+    pub(super) address: String,
+    /// Whether it has answered, and nothing failed since.
+    pub(super) answers: AtomicBool,
+    connections: Mutex<Connections>,
+}
+
+impl Endpoint {
+    pub(super) fn new(address: String, options: ConnectOptions) -> Result<Self, ApiError> {
+        Ok(Self {
+            connections: Mutex::new(Connections::new(&address, options)?),
+            answers: AtomicBool::new(false),
+            address,
+        })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Connections> {
+        self.connections
+            .lock()
+            .expect("no holder of this lock panics")
+    }
+
+    pub(super) fn api(&self, traffic: Traffic) -> ApiClient {
+        match traffic {
+            Traffic::Calls => self.lock().calls.clone(),
+            Traffic::Sessions => self.lock().sessions.clone(),
+        }
+    }
+
+    pub(super) fn note_answer(&self) {
+        self.lock().has_answered = true;
+    }
+
+    /// Gives later calls new connections: a load balancer may pass those to a better server, and
+    /// certificates may have been renewed. Calls under way keep theirs. A first attempt to connect
+    /// is left alone, since it may wait for a slow name server.
+    pub(super) fn renew(&self, files: Option<&TlsFiles>) {
+        let mut current = self.lock();
+        if current.renewed_at.elapsed() < RENEWAL_INTERVAL {
+            return;
+        }
+        current.renewed_at = Instant::now();
+        let mut options = current.options.clone();
+        let tls = files.zip(options.tls.as_mut());
+        let has_changed = tls.is_some_and(|(files, tls)| files.refresh(tls));
+        if has_changed || current.has_answered {
+            match Connections::new(&self.address, options) {
+                Ok(new) => *current = new,
+                // The files may be half written: the next failure reads them again.
+                Err(error) => tracing::warn!(%error, "cannot use the changed certificates"),
+            }
+        }
+    }
+}
