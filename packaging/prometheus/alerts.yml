@@ -1,32 +1,34 @@
-# Alert rules for servers scraped as job `quorate`. What to do: docs/operating/server.md, errors.md.
+# Alert rules for servers scraped as a job whose name begins with `quorate`. Give each cluster a job
+# or a label `cluster` of its own. What to do: docs/operating/server.md, errors.md.
 groups:
   - name: quorate
     rules:
       - alert: QuorateServerDown
-        expr: up{job="quorate"} == 0
+        expr: up{job=~"quorate.*"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is down. The cluster needs a majority of its servers."
       - alert: QuorateNoLeader
-        expr: max(quorate_backbone_has_leader) == 0
+        # Servers that are down have no series but `up`.
+        expr: count by (job, cluster) (up{job=~"quorate.*"}) unless on (job, cluster) quorate_backbone_has_leader == 1
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: "No server knows a leader: elections and writes have stopped."
       - alert: QuorateLeaderChanges
-        expr: max(increase(quorate_backbone_leader_changes_total[15m])) > 4
+        expr: max by (job, cluster) (increase(quorate_backbone_leader_changes_total[15m])) > 4
         labels: {severity: warning}
         annotations:
           summary: "The backbone's leader keeps changing: check disks, network and timing."
       - alert: QuorateGroupsVacant
-        expr: max(quorate_groups{phase="vacant"}) > 0
+        expr: max by (job, cluster) (quorate_groups{phase="vacant"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} groups have had no leader for five minutes: `quorate why GROUP` says why."
       - alert: QuorateSyncSlow
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(quorate_log_sync_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (job, cluster, instance, le) (rate(quorate_log_sync_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -48,19 +50,30 @@ groups:
         annotations:
           summary: "The state of {{ $labels.instance }} differs from that of the others."
       - alert: QuorateExpiryLate
-        expr: max(quorate_sessions_expiry_lag_seconds) > 1
+        expr: max by (job, cluster) (quorate_sessions_expiry_lag_seconds) > 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Sessions of dead nodes expire {{ $value }} s late."
       - alert: QuorateCallsRefused
-        expr: sum(rate(quorate_calls_refused_total[5m])) > 1
+        expr: sum by (job, cluster) (rate(quorate_calls_refused_total[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} calls a second are refused."
+      - alert: QuorateKeySpaceFills
+        expr: quorate_kv_size_bytes / quorate_kv_quota_bytes > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The key space has {{ humanizePercentage $value }} of the quota of {{ $labels.instance }}: compact it."
+      - alert: QuorateAlarm
+        expr: max by (job, cluster, alarm) (quorate_alarm) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The alarm {{ $labels.alarm }} is on: writes to the key space are refused."
       - alert: QuorateStrangerKnocks
-        expr: sum by (instance, reason) (increase(quorate_peer_refused_total[10m])) > 10
+        expr: sum by (job, cluster, instance, reason) (increase(quorate_peer_refused_total[10m])) > 10
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses a server: {{ $labels.reason }}."
@@ -82,37 +95,37 @@ groups:
         annotations:
           summary: "The planner of {{ $labels.instance }} hangs: shard moves and operations wait."
       - alert: QuorateShardsLeaderless
-        expr: max(quorate_shards_leaderless) > 0
+        expr: max by (job, cluster) (quorate_shards_leaderless) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} shards have no leader: see quorate shards list."
       - alert: QuorateShardsUnderReplicated
-        expr: max(quorate_shards_under_replicated) > 0
+        expr: max by (job, cluster) (quorate_shards_under_replicated) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} shards are short of replicas: see quorate shards list."
       - alert: QuorateShardsStuck
-        expr: max(quorate_shards_stuck) > 0
+        expr: max by (job, cluster) (quorate_shards_stuck) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} shards are stuck in a move: see quorate shards list."
       - alert: QuorateOperationsPaused
-        expr: max(quorate_operations_paused) > 0
+        expr: max by (job, cluster) (quorate_operations_paused) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} operations wait for a decision: see quorate op list."
       - alert: QuorateAgentsMissing
-        expr: max(quorate_agents_missing) > 0
+        expr: max by (job, cluster) (quorate_agents_missing) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} agents are away: see quorate op agents --all."
       - alert: QuorateNodesUnhealthy
-        expr: max(quorate_nodes_unhealthy) > 0
+        expr: max by (job, cluster) (quorate_nodes_unhealthy) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -5,8 +5,8 @@ tests:
   - interval: 5s
     input_series:
       - {series: 'up{job="quorate", instance="s1"}', values: "1x60"}
-      - {series: 'quorate_backbone_has_leader{instance="s1"}', values: "1x11 0x48"}
-      - {series: 'quorate_backbone_has_leader{instance="s2"}', values: "1x23 0x36"}
+      - {series: 'quorate_backbone_has_leader{job="quorate", instance="s1"}', values: "1x11 0x48"}
+      - {series: 'quorate_backbone_has_leader{job="quorate", instance="s2"}', values: "1x23 0x36"}
       - {series: 'quorate_certificate_left_seconds{instance="s1", port="peer"}', values: "86400x60"}
       - {series: 'quorate_groups{instance="s1", phase="vacant"}', values: "0x60"}
     alert_rule_test:
@@ -15,7 +15,7 @@ tests:
       - eval_time: 150s
         alertname: QuorateNoLeader
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {severity: critical, job: quorate}
             exp_annotations:
               summary: "No server knows a leader: elections and writes have stopped."
       - {eval_time: 250s, alertname: QuorateServerDown, exp_alerts: []}
@@ -26,3 +26,24 @@ tests:
           - exp_labels: {severity: warning, instance: s1, port: peer}
             exp_annotations:
               summary: "The certificate of the peer port of s1 expires in 1d 0h 0m 0s."
+  # The last server of one cluster dies, and another cluster is well.
+  - interval: 5s
+    input_series:
+      - {series: 'up{job="quorate", cluster="a", instance="a1"}', values: "1x9 0x50"}
+      - {series: 'quorate_backbone_has_leader{job="quorate", cluster="a", instance="a1"}', values: "1x9 stale"}
+      - {series: 'up{job="quorate", cluster="b", instance="b1"}', values: "1x60"}
+      - {series: 'quorate_backbone_has_leader{job="quorate", cluster="b", instance="b1"}', values: "1x60"}
+      - {series: 'quorate_alarm{job="quorate", cluster="b", instance="b1", alarm="NOSPACE"}', values: "1x60"}
+    alert_rule_test:
+      - eval_time: 250s
+        alertname: QuorateNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate, cluster: a}
+            exp_annotations:
+              summary: "No server knows a leader: elections and writes have stopped."
+      - eval_time: 250s
+        alertname: QuorateAlarm
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate, cluster: b, alarm: NOSPACE}
+            exp_annotations:
+              summary: "The alarm NOSPACE is on: writes to the key space are refused."
