@@ -12,8 +12,8 @@ use quorate_coord::{AccessChange, CONTRACT_VERSIONS, Command, Outcome, Reply, Re
 use quorate_keys::MemberKey;
 use quorate_replica::{Proposal, Refusal, Request, Response};
 use quorate_types::{
-    Action, ClusterEpoch, ClusterId, ContractVersion, DriftBound, LogIndex, Principal, ReplicaId,
-    Revision, SessionKey,
+    Action, ClusterEpoch, ClusterId, ClusterTime, ContractVersion, DriftBound, FeatureLevel,
+    LogIndex, Principal, ReplicaId, Revision, SessionKey,
 };
 use quorate_wire::ProofKeys;
 use quorate_wire::api::{
@@ -48,6 +48,7 @@ pub(crate) use operations::step_status;
 use self::convert::unexpected;
 use crate::access;
 use crate::config::{ServerConfig, TimingConfig};
+use crate::contact::Contact;
 use crate::membership::Known;
 use crate::metrics::Metrics;
 use crate::peer::{Levels, Peers};
@@ -65,6 +66,8 @@ use crate::tls::Ports;
 const PAGE_BYTES: usize = 2 * 1024 * 1024;
 /// How long a read waits for this server to reach a revision or index.
 const REACH_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a new cluster may take to raise its feature level.
+const FOUNDING_TIME: Duration = Duration::from_secs(2);
 /// How long a question for news waits: less than the SDK waits before it asks another server, too.
 const NEWS_TIMEOUT: Duration = Duration::from_millis(400);
 
@@ -92,6 +95,7 @@ pub(crate) struct ApiState {
     /// Bounds of the backbone's timing.
     pub(crate) timing: TimingConfig,
     pub(crate) calls: Calls,
+    pub(crate) contact: Contact,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) node_hub: Arc<NodeHub>,
     pub(crate) kv_hub: Arc<KvHub>,
@@ -151,6 +155,7 @@ impl ApiState {
         if command.feature_level() > self.publisher.version().state.feature_level() {
             // The refusal would be final, and a server that has just started is behind its log.
             self.version_at(Freshness::default()).await?;
+            self.await_first_level(command.feature_level()).await;
         }
         match self
             .calls
@@ -168,6 +173,21 @@ impl ApiState {
             Response::Unknown => Err(ApiError::unknown_outcome("no outcome was reported in time")),
             other => unreachable!("a proposal was answered with {other:?}"),
         }
+    }
+
+    /// A new cluster raises its feature level a moment after its first election.
+    async fn await_first_level(&self, needed: FeatureLevel) {
+        let mut changes = self.publisher.changes();
+        let is_founding = |state: &State| {
+            state.feature_level() < needed
+                && needed <= self.levels.range().1
+                && state.cluster_time() < ClusterTime(FOUNDING_TIME.as_millis() as u64)
+        };
+        let raised = async {
+            while is_founding(&self.publisher.version().state) && changes.changed().await.is_ok() {}
+        };
+        // Otherwise the replica refuses the command.
+        let _ = tokio::time::timeout(FOUNDING_TIME, raised).await;
     }
 
     /// Waits until a leader is known. It gives up before the caller's timeout, so that the caller
@@ -296,6 +316,7 @@ impl ApiState {
 
     async fn version_at(&self, freshness: Freshness) -> Result<Arc<Version>, ApiError> {
         let index = if freshness.stale_ok {
+            self.contact.caught_up().await?;
             LogIndex::ZERO
         } else {
             self.read_index().await?

@@ -16,6 +16,7 @@ use quorate_wire::api;
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb, v3lockpb};
 use tokio::sync::Semaphore;
 use tonic::Status;
+use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
 
 mod answers;
@@ -174,6 +175,7 @@ impl Etcd {
         serializable: bool,
     ) -> Result<Arc<Version>, Status> {
         let index = if serializable {
+            (self.api.contact.caught_up().await).map_err(|_| errors::behind())?;
             LogIndex::ZERO
         } else {
             self.read_index().await?
@@ -238,7 +240,9 @@ fn checked(result: Result<(), KvError>) -> Result<(), Status> {
 pub(crate) fn routes(etcd: &Etcd, gate: Gate) -> Router {
     macro_rules! limited {
         ($server:path) => {
-            <$server>::new(etcd.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX)
+            <$server>::new(etcd.clone())
+                .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                .accept_compressed(CompressionEncoding::Gzip)
         };
     }
     let routes = Routes::new(gate.kv.clone())

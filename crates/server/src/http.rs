@@ -3,12 +3,13 @@
 //! Accepts connections, enforces limits, and tells proxies who leads a group. The APIs themselves
 //! are in `api` and `etcd`.
 
+pub(crate) mod limits;
 mod record;
 
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -18,42 +19,39 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use hyper::body::Incoming;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto;
+use hyper_util::rt::TokioIo;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use quorate_types::{Action, GroupName, Principal};
-use quorate_wire::api::Phase;
+use quorate_wire::api::{ApiError, Phase};
 use quorate_wire::{PolledLast, Unvectored};
 use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
+use tokio_util::io::InspectReader;
 use tonic::codegen::Service as _;
 
 use crate::api::{ApiState, ServerApi, group_state};
+use crate::contact::NO_LEADER_TIME;
 use crate::etcd::{Etcd, Gate};
 use crate::metrics::Metrics;
-use crate::stop::Stop;
+use crate::stop::{ErrorChain, Stop};
 use crate::tls::{Names, Port};
 use crate::{access, probes, witness};
 
-/// Maximum number of open connections; more wait to be accepted.
-const CONNECTIONS_MAX: usize = 16_384;
 /// Closes connections that neither finish their TLS handshake nor send a byte.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
-const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
-const HEADER_BYTES_MAX: usize = 32 * 1024;
-/// Maximum number of calls on one connection. A client may have thousands of calls waiting on its
-/// only connection, and the calls that they wait for must still get through. etcd has no limit;
-/// this one only stops clients that never end their calls.
-const STREAMS_MAX: u32 = 65_536;
+/// Least time between two warnings of one kind.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) struct ClientListener {
     pub(crate) listener: TcpListener,
     pub(crate) tls: Option<Arc<Port>>,
     pub(crate) routes: Routes,
+    /// More connections wait to be accepted.
+    pub(crate) connections_max: usize,
     pub(crate) metrics: Arc<Metrics>,
 }
 
@@ -136,18 +134,26 @@ async fn accept_forever(
         listener,
         tls,
         routes,
+        connections_max,
         metrics,
     } = parts;
     let routes = Arc::new(routes);
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let places = Arc::new(Semaphore::new(connections_max));
+    let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
     loop {
         while connections.try_join_next().is_some() {}
+        if places.available_permits() == 0 && full.allows() {
+            tracing::warn!(
+                connections_max,
+                "new clients wait, because all connections are in use; a low limit of open files lowers this number"
+            );
+        }
         let place = Arc::clone(&places)
             .acquire_owned()
             .await
             .expect("the semaphore is never closed");
-        let stream = match listener.accept().await {
-            Ok((stream, _)) => stream,
+        let (stream, address) = match listener.accept().await {
+            Ok(accepted) => accepted,
             Err(error) => {
                 // Probably out of file descriptors: others may be closed soon.
                 tracing::warn!(%error, "cannot accept a client's connection");
@@ -157,16 +163,37 @@ async fn accept_forever(
         };
         let tls = tls.as_ref().map(|port| port.acceptor());
         let (routes, metrics) = (Arc::clone(&routes), Arc::clone(&metrics));
-        let watcher = graceful.watcher();
+        let (watcher, closed) = (graceful.watcher(), Arc::clone(&closed));
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
-            if let Err(error) = serve(stream, tls, routes, watcher).await {
+            if let Err(error) = serve(stream, place, tls, routes, watcher).await {
                 metrics.http_garbage.increment(1);
-                tracing::debug!(%error, "a client's connection failed");
+                let is_limit = limits::is_exceeded(error.as_ref());
+                metrics.http_limit_closures.increment(u64::from(is_limit));
+                let error = ErrorChain(error.as_ref());
+                if is_limit && closed.allows() {
+                    tracing::warn!(%address, %error, "closed a client's connection, which exceeded a limit of HTTP/2");
+                } else {
+                    tracing::debug!(%address, %error, "a client's connection failed");
+                }
             }
             metrics.http_connections.decrement(1.0);
-            drop(place);
         });
+    }
+}
+
+/// Keeps one kind of warning from flooding the log.
+#[derive(Default)]
+struct Throttle(Mutex<Option<Instant>>);
+
+impl Throttle {
+    fn allows(&self) -> bool {
+        let mut last = self.0.lock().expect("no holder of this lock panics");
+        let is_due = last.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL);
+        if is_due {
+            *last = Some(Instant::now());
+        }
+        is_due
     }
 }
 
@@ -174,6 +201,7 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 async fn serve(
     stream: TcpStream,
+    place: OwnedSemaphorePermit,
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
     watcher: Watcher,
@@ -183,35 +211,32 @@ async fn serve(
         Some(tls) => {
             let stream = timeout(FIRST_BYTE_TIMEOUT, tls.accept(stream)).await??;
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(stream, Service { principal, routes }, watcher).await
+            serve_http(stream, place, Service { principal, routes }, watcher).await
         }
         None => {
             if timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut [0])).await?? == 0 {
                 return Ok(());
             }
             let principal = crate::tls::anonymous();
-            serve_http(stream, Service { principal, routes }, watcher).await
+            serve_http(stream, place, Service { principal, routes }, watcher).await
         }
     }
 }
 
-async fn serve_http<S>(stream: S, service: Service, watcher: Watcher) -> Result<(), BoxError>
+async fn serve_http<S>(
+    stream: S,
+    place: OwnedSemaphorePermit,
+    service: Service,
+    watcher: Watcher,
+) -> Result<(), BoxError>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder
-        .http1()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_TIMEOUT)
-        .max_buf_size(HEADER_BYTES_MAX);
-    builder
-        .http2()
-        .timer(TokioTimer::new())
-        .max_header_list_size(u32::try_from(HEADER_BYTES_MAX).expect("it is small"))
-        .max_concurrent_streams(STREAMS_MAX)
-        .keep_alive_interval(Duration::from_secs(10))
-        .keep_alive_timeout(Duration::from_secs(10));
+    // The socket owns its place, because a WebSocket outlives this call.
+    let stream = InspectReader::new(stream, move |_: &[u8]| {
+        let _held = &place;
+    });
+    let builder = limits::builder();
     let connection =
         builder.serve_connection_with_upgrades(TokioIo::new(Unvectored(stream)), service);
     PolledLast::new(watcher.watch(connection)).await
@@ -275,7 +300,7 @@ async fn leader(
             return (StatusCode::BAD_REQUEST, Json(body)).into_response();
         }
     };
-    if let Some(refusal) = witness::refusal(&api) {
+    if let Err(refusal) = check_current(&api, &name).await {
         let body = NoLeader {
             error: refusal.to_string(),
             phase: None,
@@ -323,6 +348,17 @@ async fn leader(
         headers.extend(header_value(&value).map(|value| (HeaderName::from_static(field), value)));
     }
     (StatusCode::OK, headers, Json(state)).into_response()
+}
+
+/// Refuses if this server cannot know who leads. Without a leader of the backbone, a holder may go
+/// on for its TTL, so proxies keep it for that long.
+async fn check_current(api: &ApiState, name: &GroupName) -> Result<(), ApiError> {
+    witness::refusal(api).map_or(Ok(()), Err)?;
+    api.contact.caught_up().await?;
+    let state = &api.publisher.version().state;
+    let holder = state.group(name).and_then(|it| state.session(it.holder()?));
+    let ttl = Duration::from_millis(holder.map_or(0, |it| it.ttl_ms));
+    api.contact.check(ttl.max(NO_LEADER_TIME))
 }
 
 /// The keys that verify proofs of tenures, for the libraries of every language.

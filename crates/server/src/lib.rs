@@ -11,6 +11,7 @@ pub mod config;
 mod access;
 mod api;
 mod clock;
+mod contact;
 mod data;
 mod entry_label;
 mod etcd;

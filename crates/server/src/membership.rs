@@ -197,7 +197,7 @@ impl Roster {
 
     fn dial(&self, peer: ReplicaId, address: String) -> Dialled {
         let lanes = self.peers.add(peer, &self.inbox, &self.metrics);
-        let path = lanes.path;
+        let (path, shared) = (lanes.path, peer::Address::new(address.clone()));
         let tasks = lanes
             .links
             .into_iter()
@@ -205,7 +205,7 @@ impl Roster {
                 let dialler = Dialler {
                     peer,
                     lane,
-                    address: address.clone(),
+                    address: Arc::clone(&shared),
                     link,
                     path: Arc::clone(&path),
                     introduction: Arc::clone(&self.introduction),

@@ -69,6 +69,9 @@ pub(crate) struct Metrics {
     pub(crate) peer_connections: Gauge,
     pub(crate) http_connections: Gauge,
     pub(crate) http_garbage: Counter,
+    pub(crate) http_limit_closures: Counter,
+    pub(crate) kv_size_bytes: Gauge,
+    pub(crate) kv_quota_bytes: Gauge,
     pub(crate) watch_streams: Gauge,
     pub(crate) node_streams: Gauge,
     pub(crate) watch_resyncs: Counter,
@@ -141,6 +144,11 @@ impl Metrics {
             recorder.describe_counter(name.into(), None, help.into());
         }
         recorder.describe_gauge("quorate_groups".into(), None, "Groups by phase.".into());
+        recorder.describe_gauge(
+            "quorate_alarm".into(),
+            None,
+            "1 while an alarm is on.".into(),
+        );
         recorder.describe_gauge("quorate_sessions".into(), None, "Live sessions.".into());
         recorder.describe_gauge(
             "quorate_build_info".into(),
@@ -334,6 +342,18 @@ impl Metrics {
                 "quorate_client_broken_connections_total",
                 "Client connections closed because of an error or an unknown protocol.",
             ),
+            http_limit_closures: counter(
+                "quorate_client_connections_over_limit_total",
+                "Client connections closed because they exceeded a limit of HTTP/2.",
+            ),
+            kv_size_bytes: gauge(
+                "quorate_kv_size_bytes",
+                "Size of the key space with its history.",
+            ),
+            kv_quota_bytes: gauge(
+                "quorate_kv_quota_bytes",
+                "The size at which this server refuses writes to the key space.",
+            ),
             watch_streams: gauge("quorate_watch_streams", "Open watches."),
             node_streams: gauge("quorate_node_streams", "Open node streams."),
             watch_resyncs: counter(
@@ -413,6 +433,11 @@ impl Metrics {
         self.recorder
             .register_gauge(&key, &METADATA)
             .set(count as f64);
+    }
+
+    pub(crate) fn set_alarm(&self, name: &'static str, is_on: bool) {
+        let key = Key::from_parts("quorate_alarm", vec![Label::new("alarm", name)]);
+        (self.recorder.register_gauge(&key, &METADATA)).set(u8::from(is_on));
     }
 
     pub(crate) fn set_sessions(&self, count: usize) {

@@ -12,6 +12,7 @@ use std::time::Instant;
 use quorate_replica::{Lane, PeerMessage};
 use quorate_types::ReplicaId;
 
+mod address;
 mod dial;
 mod frame;
 mod handshake;
@@ -22,8 +23,9 @@ mod path;
 mod pulse;
 mod stream;
 
+pub(crate) use address::Address;
 pub(crate) use dial::{Dialler, dial_forever};
-pub(crate) use handshake::Introduction;
+pub(crate) use handshake::{Introduction, Process};
 pub(crate) use levels::Levels;
 pub(crate) use listen::{PeerListener, accept_forever, configure};
 

@@ -9,6 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use quorate_coord::AlarmKind;
 use quorate_types::Phase;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -221,6 +222,15 @@ async fn metrics(State(web): State<Web>) -> Response {
     metrics.operations_paused.set(operations.paused);
     metrics.agents_missing.set(operations.agents_missing);
     metrics.nodes_unhealthy.set(operations.nodes_unhealthy);
+    metrics
+        .kv_size_bytes
+        .set(version.state.kv().size_bytes() as f64);
+    for kind in [AlarmKind::NoSpace, AlarmKind::Corrupt] {
+        metrics.set_alarm(
+            crate::etcd::alarm_name(kind),
+            version.state.is_alarmed(kind),
+        );
+    }
     web.api.metrics.set_sessions(version.state.session_count());
     if let Ok(Some(status)) = timeout(READY_TIMEOUT, web.api.calls.status()).await {
         web.api

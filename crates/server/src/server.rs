@@ -15,6 +15,7 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use crate::api::{ApiState, Calls, TlsPorts, ttl_ms_min_safe};
 use crate::config::{ConfigError, ServerConfig};
+use crate::contact::{self, Contact};
 use crate::data::boot::{self, BootError, Booted, SharedDataDir};
 use crate::etcd::{self, Etcd};
 use crate::http::{self, ClientListener, Clients, Routes};
@@ -241,6 +242,7 @@ fn start(
     let Booted {
         data_dir,
         disk_id,
+        origin,
         key,
         epoch,
         log,
@@ -256,6 +258,8 @@ fn start(
     let incarnation = clock::random_u64().map_err(StartError::System)?;
 
     let metrics = Arc::new(Metrics::new(crate::VERSION));
+    let quota_bytes = config.key_space.quota_bytes;
+    (metrics.kv_quota_bytes).set(quota_bytes.map_or(f64::INFINITY, |it| it as f64));
     let stop = Stop::new();
     let inbox = Arc::new(Inbox::new());
     let peers = Arc::new(Peers::new());
@@ -362,6 +366,10 @@ fn start(
         epoch,
         own,
         disk_id,
+        process: peer::Process {
+            incarnation,
+            origin,
+        },
         levels: Arc::clone(&levels),
         members: membership.clone(),
         data_dir: data_dir.clone(),
@@ -403,6 +411,7 @@ fn start(
             inbox: Arc::clone(&inbox),
             metrics: Arc::clone(&metrics),
         },
+        contact: Contact::default(),
         publisher: Arc::clone(&publisher),
         node_hub,
         kv_hub: Arc::clone(&kv_hub),
@@ -473,6 +482,7 @@ fn start(
     }));
     let client = into_tokio(listeners.client).map_err(StartError::System)?;
     runtime.spawn(kv_hub.dispatch_forever());
+    runtime.spawn(contact::follow_forever(Arc::clone(&api)));
     let etcd = Etcd::new(Arc::clone(&api), &config.key_space);
     runtime.spawn(etcd::compact_forever(
         etcd.clone(),
@@ -493,6 +503,7 @@ fn start(
                 router: probes::routes(Arc::clone(&api), stop.clone()),
                 gate: None,
             },
+            connections_max: http::limits::PROBE_CONNECTIONS_MAX,
             metrics: Arc::clone(&metrics),
         }));
     }
@@ -500,6 +511,7 @@ fn start(
         listener: client,
         tls: tls.client.clone(),
         routes: http::routes(api, &etcd, stop),
+        connections_max: http::limits::connections_max(),
         metrics: Arc::clone(&metrics),
     }));
     let publisher = Arc::clone(&running.publisher);

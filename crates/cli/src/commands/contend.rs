@@ -94,6 +94,7 @@ impl ContendArgs {
         // Checked before anything is done.
         self.margins.of(self.ttl)?;
         let node = self.node()?;
+        let _log = super::server::start_logging("quorate_client::unreachable=warn")?;
         let client = context.client()?;
         if self.create {
             let missing = groups

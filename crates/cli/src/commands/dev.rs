@@ -35,7 +35,7 @@ const SERVERS: u16 = 3;
 
 impl DevArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        start_logging(&self.log_filter)?;
+        let _log = start_logging(&self.log_filter)?;
         // Deleted when this function returns.
         let temporary = if self.data_dir.is_none() {
             Some(

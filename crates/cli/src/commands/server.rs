@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use quorate_server::config::{SnapshotFile, TimingFile, TlsFile};
 use quorate_server::{ConfigFile, RunningServer, Server, ServerConfig, StopReason};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{SignalKind, signal};
+use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
 
 use crate::context::Context;
@@ -15,6 +17,9 @@ use crate::signals::StopSignals;
 use crate::{input, output};
 
 mod join;
+
+/// How many lines of the log wait for a slow reader.
+const LOG_LINES_MAX: usize = 8_192;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ServerArgs {
@@ -147,7 +152,12 @@ impl ServerArgs {
             output::print(&toml::to_string(&ConfigFile::from(&config))?)?;
             return Ok(0);
         }
-        start_logging(&config.log_filter)?;
+        let _log = start_logging(&config.log_filter)?;
+        let files = getrlimit(Resource::Nofile);
+        let current = files.maximum;
+        if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, ..files }) {
+            tracing::warn!(%error, "cannot raise the limit of open files");
+        }
         // Otherwise khugepaged merges partly freed memory into huge pages, and idle servers grow.
         if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
             tracing::warn!(%error, "cannot turn off transparent huge pages: memory use may be higher");
@@ -247,17 +257,23 @@ impl ServerArgs {
     }
 }
 
-pub(crate) fn start_logging(filter: &str) -> anyhow::Result<()> {
+/// Logs to standard error until the result is dropped. While its reader stalls or is gone, lines
+/// are dropped.
+pub(crate) fn start_logging(filter: &str) -> anyhow::Result<WorkerGuard> {
     let filter: EnvFilter = filter.parse().map_err(|error| {
         Failure::usage(format!("`log_filter` is `{filter}`: {error}"))
             .with_hint("write a level (error, warn, info, debug) or module=level pairs")
     })?;
+    let (writer, guard) = NonBlockingBuilder::default()
+        .buffered_lines_limit(LOG_LINES_MAX)
+        .finish(std::io::stderr());
     tracing_subscriber::fmt()
+        .log_internal_errors(false)
         .with_env_filter(filter)
-        .with_writer(std::io::stderr)
+        .with_writer(writer)
         .with_ansi(std::io::stderr().is_terminal())
         .init();
-    Ok(())
+    Ok(guard)
 }
 
 /// Waits for a signal to stop, or until a server stops on its own. The caller shuts the servers

@@ -20,6 +20,7 @@ mod etcd;
 mod example;
 mod faults;
 mod harness;
+mod hosts;
 mod import;
 mod kv;
 mod kv_leases;

@@ -128,3 +128,37 @@ fn a_server_joins_by_its_own_certificate() {
 fn a_server_joins_where_clients_need_certificates_of_another_authority() {
     check(true);
 }
+
+#[test]
+fn a_running_client_uses_its_renewed_certificate() {
+    let directory = tempfile::tempdir().unwrap();
+    let [servers, clients, foreign] =
+        ["servers", "clients", "foreign"].map(|it| Authority::new(directory.path(), it));
+    let ports = free_ports(2);
+    let founder = format!("s1=127.0.0.1:{}/127.0.0.1:{}", ports[1], ports[0]);
+    let mut first = server(&servers, Some(&clients), "s1", (ports[0], ports[1]));
+    let _first = Process::spawn(first.args(["--initial-cluster", &founder]));
+    let (ran, log) = (directory.path().join("ran"), directory.path().join("log"));
+    let ask = |flags: Vec<String>| {
+        let mut command = quorate();
+        command.args(["--endpoints", &format!("https://127.0.0.1:{}", ports[0])]);
+        command
+            .arg("--cacert")
+            .arg(directory.path().join("servers-ca.pem"));
+        command.args(flags);
+        command
+    };
+    run(ask(clients.flags("", "admin", None)).args(["group", "create", "g"])).ok();
+    let mut contend = ask(foreign.flags("", "me", None));
+    contend
+        .args(["--timeout", "60s", "contend", "g", "--", "touch"])
+        .arg(&ran);
+    let _node = Process::spawn(contend.stderr(std::fs::File::create(&log).unwrap()));
+    eventually("it says that it is refused", || {
+        let said = std::fs::read_to_string(&log).unwrap();
+        said.contains("no server takes the session").then_some(())
+    });
+    std::fs::remove_file(directory.path().join("me.pem")).unwrap();
+    clients.flags("", "me", None);
+    eventually("it leads", || ran.exists().then_some(()));
+}

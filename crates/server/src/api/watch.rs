@@ -11,6 +11,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::{ApiState, REACH_TIMEOUT, convert};
 use crate::access::StandingRight;
+use crate::contact::NO_LEADER_TIME;
 use crate::metrics::Metrics;
 
 /// Maximum number of groups in one piece of a snapshot. Configurations may be large, and pieces
@@ -35,6 +36,8 @@ pub(super) async fn start(
     caller: Caller,
     request: WatchGroups,
 ) -> Result<ApiStream<WatchItem>, ApiError> {
+    api.contact.caught_up().await?;
+    api.contact.check(NO_LEADER_TIME)?;
     let reached = api.publisher.reached(LogIndex::ZERO, request.min_revision);
     if tokio::time::timeout(REACH_TIMEOUT, reached).await.is_err() {
         let at = api.publisher.version().state.revision();
@@ -53,6 +56,7 @@ pub(super) async fn start(
         // Ends when the watcher is gone, which the next send or the closed channel shows.
         tokio::select! {
             Err(Gone) = watch(&api, &request.prefix, &mut right, &sender) => {}
+            error = api.contact.lost() => drop(sender.send(Err(error)).await),
             () = sender.closed() => {}
         }
     });

@@ -109,6 +109,8 @@ impl SharedDataDir {
 pub(crate) struct Booted {
     pub(crate) data_dir: SharedDataDir,
     pub(crate) disk_id: u64,
+    /// The digest of the state from which the directory was restored; 0 if it was not.
+    pub(crate) origin: u64,
     /// This member's key.
     pub(crate) key: MemberKey,
     pub(crate) epoch: ClusterEpoch,
@@ -195,6 +197,7 @@ pub(crate) fn boot(config: &ServerConfig) -> Result<Booted, BootError> {
     Ok(Booted {
         data_dir: SharedDataDir::new(data_dir),
         disk_id: identity.disk,
+        origin: super::saved::origin_in(&config.data_dir),
         key,
         epoch: identity.epoch,
         log,

@@ -5,6 +5,8 @@
 //! two refuse each other, and all its numbers are far above those of the old one (protocol, section
 //! 7; `State::restored`).
 
+use std::io::Write as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -250,7 +252,24 @@ impl Saved {
 }
 
 /// The parts of a data directory. The identity comes last: without it, no server starts there.
-const PARTS: [&str; 3] = ["log", "snapshots", "identity"];
+const PARTS: [&str; 4] = ["log", "snapshots", ORIGIN, "identity"];
+
+/// The file with the digest of the restored state, which members compare when they connect.
+const ORIGIN: &str = "origin";
+
+/// The digest of the state from which a data directory was restored; 0 if that is unknown.
+pub(super) fn origin_in(path: &Path) -> u64 {
+    let bytes = std::fs::read(path.join(ORIGIN)).unwrap_or_default();
+    bytes.try_into().map_or(0, u64::from_le_bytes)
+}
+
+/// Gives new files the owner of the directory around them, which must be able to open them.
+fn hand_over(path: &Path, owner: &std::fs::Metadata) -> std::io::Result<()> {
+    if path.is_dir() {
+        std::fs::read_dir(path)?.try_for_each(|entry| hand_over(&entry?.path(), owner))?;
+    }
+    std::os::unix::fs::lchown(path, Some(owner.uid()), Some(owner.gid()))
+}
 
 /// A data directory being created. It may be a volume, a link, or owned by another user, so it is
 /// filled and never replaced. If dropped early, it is restored to what it was.
@@ -287,6 +306,10 @@ impl<'a> Unfinished<'a> {
             let synced = std::fs::File::open(path).and_then(|dir| dir.sync_all());
             synced.map_err(failed("sync", path))
         };
+        let owner = self.path.metadata().map_err(failed("look at", self.path))?;
+        if rustix::process::geteuid().is_root() && owner.uid() != 0 {
+            hand_over(&aside, &owner).map_err(failed("change the owner of", &aside))?;
+        }
         for part in PARTS {
             let place = self.path.join(part);
             std::fs::rename(aside.join(part), &place).map_err(failed("put in place", &place))?;
@@ -310,7 +333,9 @@ impl Drop for Unfinished<'_> {
         }
         // Ignore errors: parts may be missing, and servers refuse to start with leftovers. Remove
         // the identity first.
-        let _ = std::fs::remove_file(self.path.join("identity"));
+        for file in ["identity", ORIGIN] {
+            let _ = std::fs::remove_file(self.path.join(file));
+        }
         for part in ["log", "snapshots", RESTORING] {
             let _ = std::fs::remove_dir_all(self.path.join(part));
         }
@@ -351,7 +376,12 @@ fn write(
         voted_for: None,
     })?;
     log.sync()?;
-    Ok(())
+    let origin = path.join(ORIGIN);
+    let written = std::fs::File::create(&origin).and_then(|mut file| {
+        file.write_all(&state.digest().to_le_bytes())?;
+        file.sync_all()
+    });
+    written.map_err(failed("write", &origin))
 }
 
 fn failed<'a>(

@@ -1,16 +1,20 @@
 //! What every gRPC call of the etcd API passes, and the short way to the service that most calls
 //! are for.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::extract::State as Extract;
 use axum::http::{Request, Response};
 use axum::middleware::Next;
 use quorate_wire::etcd::etcdserverpb::kv_server::KvServer;
 use quorate_wire::etcd::etcdserverpb::lease_server::LeaseServer;
-use tokio::sync::watch;
+use tonic::Status;
+use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, led};
+use crate::contact::NO_LEADER_TIME;
 use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
@@ -21,19 +25,20 @@ const LEASE: &str = "/etcdserverpb.Lease/";
 #[derive(Clone)]
 pub(crate) struct Gate {
     etcd: Etcd,
-    led: watch::Receiver<bool>,
     pub(super) kv: KvServer<Etcd>,
     pub(super) lease: LeaseServer<Etcd>,
 }
 
 impl Gate {
-    /// Call this inside the runtime.
     pub(crate) fn new(etcd: &Etcd) -> Self {
         Self {
             etcd: etcd.clone(),
-            led: led::follow(etcd.api.role.clone()),
-            kv: KvServer::new(etcd.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX),
-            lease: LeaseServer::new(etcd.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX),
+            kv: KvServer::new(etcd.clone())
+                .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                .accept_compressed(CompressionEncoding::Gzip),
+            lease: LeaseServer::new(etcd.clone())
+                .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                .accept_compressed(CompressionEncoding::Gzip),
         }
     }
 
@@ -71,15 +76,23 @@ impl Gate {
         {
             return access::refusal_as_etcd(&refused).into_http();
         }
-        let is_led = led::is_required(request.headers()).then(|| self.led.clone());
-        match &is_led {
-            Some(led) if !*led.borrow() => return led::refusal().into_http(),
-            _ => {}
+        let needs_leader = led::is_required(request.headers());
+        if needs_leader && self.etcd.api.contact.check(NO_LEADER_TIME).is_err() {
+            return led::refusal().into_http();
         }
-        let response = answers::finish(serve(request).await);
-        match is_led {
-            Some(led) => led::end_without_leader(response, led),
-            None => response,
+        let header = request.headers().get("grpc-timeout");
+        let response = match header.and_then(|it| quorate_wire::grpc_timeout(it.to_str().ok()?)) {
+            // Not every client cancels a call at its deadline, and a `Lock` would stay in line.
+            Some(limit) => match tokio::time::timeout(limit, serve(request)).await {
+                Ok(response) => response,
+                Err(_) => Status::deadline_exceeded("context deadline exceeded").into_http(),
+            },
+            None => serve(request).await,
+        };
+        let response = answers::finish(response);
+        match needs_leader {
+            true => led::end_without_leader(response, Arc::clone(&self.etcd.api)),
+            false => response,
         }
     }
 }

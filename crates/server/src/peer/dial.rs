@@ -21,6 +21,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
+use super::address::Address;
 use super::frame::{address_frame, put_frame, read_hello, write_hello};
 use super::handshake::{Answer, FORMAT_OF_QUESTIONS, Introduction, RefusedPeer};
 use super::link::Link;
@@ -59,7 +60,7 @@ const WRITE_BYTES: usize = 1024 * 1024;
 pub(crate) struct Dialler {
     pub(crate) peer: ReplicaId,
     pub(crate) lane: Lane,
-    pub(crate) address: String,
+    pub(crate) address: Arc<Address>,
     pub(crate) link: Arc<Link>,
     pub(crate) path: Arc<Path>,
     pub(crate) introduction: Arc<Introduction>,
@@ -87,6 +88,8 @@ struct Connection {
     answers: bool,
     /// The highest feature level that the peer supports.
     level: FeatureLevel,
+    /// The incarnation of the peer's process; older releases do not tell.
+    process: Option<u64>,
 }
 
 /// How a connection ended.
@@ -168,7 +171,7 @@ impl Dialler {
         }
         let text = error.to_string();
         if self.lane == Lane::Vital && *said != text {
-            tracing::warn!(peer = self.peer.0, address = self.address, %error, "cannot connect to a peer");
+            tracing::warn!(peer = self.peer.0, address = self.address.text, %error, "cannot connect to a peer");
             *said = text;
         }
     }
@@ -210,13 +213,13 @@ impl Dialler {
     }
 
     async fn connect(&self, is_reached: &AtomicBool) -> Result<Connection, DialError> {
-        let tcp = TcpStream::connect(&self.address).await?;
+        let tcp = TcpStream::connect(self.address.resolve().await?.as_slice()).await?;
         is_reached.store(true, Ordering::Relaxed);
         listen::configure(&tcp)?;
         let mut names = Names::default();
         let mut stream: Box<dyn Stream> = match &self.tls {
             Some(tls) => {
-                let host = crate::config::host_of(&self.address).trim_matches(['[', ']']);
+                let host = crate::config::host_of(&self.address.text).trim_matches(['[', ']']);
                 let name = ServerName::try_from(host.to_owned())
                     .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
                 let stream = tls.connector().connect(name, tcp).await?;
@@ -236,11 +239,23 @@ impl Dialler {
             .on_answer(&answer, self.peer, &names)
             .await?
         {
-            Answer::Welcome { format, level } => Ok(Connection {
-                stream,
-                answers: format >= FORMAT_OF_QUESTIONS,
+            Answer::Welcome {
+                format,
                 level,
-            }),
+                process,
+            } => {
+                if let Some(theirs) = process {
+                    // First, so that both sides can log a refusal.
+                    write_hello(&mut *stream, &self.introduction.process.to_bytes()).await?;
+                    self.introduction.check_origin(theirs)?;
+                }
+                Ok(Connection {
+                    stream,
+                    answers: format >= FORMAT_OF_QUESTIONS,
+                    level,
+                    process: process.map(|it| it.incarnation),
+                })
+            }
             Answer::Refused(words) => Err(DialError::WasRefused(words)),
             Answer::Removed { epoch, words } => {
                 // The replica decides whether to believe it.
@@ -277,10 +292,10 @@ impl Dialler {
         if self.lane == Lane::Vital {
             tracing::info!(
                 peer = self.peer.0,
-                address = self.address,
+                address = self.address.text,
                 "connected to a peer"
             );
-            self.path.renew();
+            self.path.renew(connection.process);
         }
         if self.lane != Lane::Bulk {
             // Also when the lane of appends opens, so that a leader's first messages get through.
@@ -290,6 +305,7 @@ impl Dialler {
             stream,
             answers,
             level,
+            process,
         } = connection;
         let (reader, writer) = tokio::io::split(stream);
         let pulse = Pulse::new();
@@ -298,9 +314,23 @@ impl Dialler {
             error = self.write_forever(writer, &pulse, answers, level) => Ended::Lost(error),
             error = self.read_forever(reader, &pulse, answers) => Ended::Lost(error),
             better = self.replace(&pulse, random), if is_vital && answers => Ended::Replaced(better),
+            better = self.verify(process), if is_vital => Ended::Replaced(better),
             () = self.path.renewed_since(renewals), if !is_vital => Ended::Renewed,
             // Reconnecting gives both sides the reason for the refusal.
             () = self.introduction.levels.above(level) => Ended::Lost(io::Error::other("the peer runs an older release than the cluster requires")),
+        }
+    }
+
+    /// Looks who listens at the peer's address whenever another process claims to be the peer.
+    /// Returns the new connection if the peer has restarted.
+    async fn verify(&self, process: Option<u64>) -> Connection {
+        loop {
+            self.path.challenged().await;
+            match timeout(CONNECT_TIMEOUT, self.connect(&AtomicBool::new(false))).await {
+                Ok(Ok(found)) if found.process != process => return found,
+                Ok(Ok(_)) => self.path.confirm(),
+                _ => {}
+            }
         }
     }
 

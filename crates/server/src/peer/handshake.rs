@@ -16,10 +16,47 @@ use crate::membership::Known;
 use crate::tls::Names;
 
 /// The newest format of peer messages that this release supports.
-const FORMAT: u16 = 4;
+const FORMAT: u16 = 5;
 
 /// From this format on, an empty frame is a question, answered by one byte ([`super::pulse`]).
 pub(super) const FORMAT_OF_QUESTIONS: u16 = 4;
+
+/// From this format on, the acceptor's answer has its [`Process`], and the dialler sends its own.
+pub(super) const FORMAT_OF_PROCESSES: u16 = 5;
+
+/// What tells two servers apart that have the same cluster, epoch, member and disk.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Process {
+    /// Drawn at each start.
+    pub(crate) incarnation: u64,
+    /// The digest of the state from which its data directory was restored; 0 if it was not.
+    pub(crate) origin: u64,
+}
+
+impl Process {
+    pub(super) fn to_bytes(self) -> Vec<u8> {
+        [self.incarnation.to_le_bytes(), self.origin.to_le_bytes()].concat()
+    }
+
+    /// Reads it from the start of a frame, and returns the rest too.
+    pub(super) fn read(frame: &[u8]) -> Result<(Self, &[u8]), RefusedPeer> {
+        let read = || {
+            let (incarnation, rest) = frame.split_first_chunk()?;
+            let (origin, rest) = rest.split_first_chunk()?;
+            let [incarnation, origin] = [*incarnation, *origin].map(u64::from_le_bytes);
+            Some((
+                Self {
+                    incarnation,
+                    origin,
+                },
+                rest,
+            ))
+        };
+        read().ok_or_else(|| RefusedPeer::Garbage {
+            why: "the frame is too short".to_owned(),
+        })
+    }
+}
 
 /// Why a connection is refused. Both sides log the text, so it must be clear on either.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,6 +72,14 @@ pub(crate) enum RefusedPeer {
         theirs: ClusterEpoch,
         ours: ClusterEpoch,
     },
+    #[error(
+        "the two servers were restored from different snapshots, or with different --ttl-longest: restore all members from one file"
+    )]
+    OtherOrigin,
+    #[error(
+        "a second process claims to be member {member}, which still answers at its own address: stop the one that runs with a copy of its data directory"
+    )]
+    Clone { member: ReplicaId },
     #[error(
         "a handshake for member {meant} reached member {ours}: two members share an address, or addresses were swapped"
     )]
@@ -84,7 +129,8 @@ impl RefusedPeer {
             Self::ForeignCluster { .. } => "foreign_cluster",
             Self::OtherEpoch { .. } => "other_epoch",
             Self::WrongMember { .. } | Self::Unexpected { .. } => "wrong_member",
-            Self::SameMember { .. } => "same_member",
+            Self::OtherOrigin => "other_snapshot",
+            Self::SameMember { .. } | Self::Clone { .. } => "same_member",
             Self::Removed { .. } => "removed",
             Self::DiskChanged { .. } => "disk_changed",
             Self::OlderRelease { .. } => "features",
@@ -101,6 +147,7 @@ pub(super) enum Answer {
         format: u16,
         /// The highest feature level that the acceptor supports.
         level: FeatureLevel,
+        process: Option<Process>,
     },
     /// The connection is refused, with the acceptor's message.
     Refused(String),
@@ -123,6 +170,7 @@ pub(crate) struct Introduction {
     pub(crate) epoch: ClusterEpoch,
     pub(crate) own: ReplicaId,
     pub(crate) disk_id: u64,
+    pub(crate) process: Process,
     pub(crate) levels: Arc<Levels>,
     pub(crate) members: watch::Receiver<Arc<Known>>,
     /// Records the disk with which each peer was first seen.
@@ -191,10 +239,22 @@ impl Introduction {
     }
 
     /// The answer that accepts a dialler.
-    pub(super) fn welcome(&self, peer: ReplicaId) -> Vec<u8> {
-        let mut frame = vec![0];
-        frame.extend(encode_handshake(&self.to(peer)));
+    pub(super) fn welcome(&self, theirs: &Handshake) -> Vec<u8> {
+        let mut frame = match theirs.format >= FORMAT_OF_PROCESSES {
+            true => [vec![3], self.process.to_bytes()].concat(),
+            false => vec![0],
+        };
+        frame.extend(encode_handshake(&self.to(theirs.from)));
         frame
+    }
+
+    /// Their logs would look alike, and they would serve different data.
+    pub(super) fn check_origin(&self, theirs: Process) -> Result<(), RefusedPeer> {
+        let origins = [theirs.origin, self.process.origin];
+        match origins.contains(&0) || origins[0] == origins[1] {
+            true => Ok(()),
+            false => Err(RefusedPeer::OtherOrigin),
+        }
     }
 
     /// The answer that refuses a dialler.
@@ -219,7 +279,11 @@ impl Introduction {
         names: &Names,
     ) -> Result<Answer, RefusedPeer> {
         match frame.split_first() {
-            Some((0, body)) => {
+            Some((kind @ (0 | 3), body)) => {
+                let (process, body) = match kind {
+                    0 => (None, body),
+                    _ => Process::read(body).map(|(process, body)| (Some(process), body))?,
+                };
                 let theirs = decode_handshake(body).map_err(|error| RefusedPeer::Garbage {
                     why: error.to_string(),
                 })?;
@@ -230,9 +294,11 @@ impl Introduction {
                     });
                 }
                 let (format, level) = (theirs.format, theirs.features.1);
-                self.check(&theirs, names)
-                    .await
-                    .map(|()| Answer::Welcome { format, level })
+                self.check(&theirs, names).await.map(|()| Answer::Welcome {
+                    format,
+                    level,
+                    process,
+                })
             }
             Some((1, text)) => Ok(Answer::Refused(words(text))),
             Some((2, rest)) if rest.len() >= 8 => {

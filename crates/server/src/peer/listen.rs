@@ -19,7 +19,9 @@ use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use super::frame::{FRAME_BYTES_MAX, read_address, read_hello, write_hello};
-use super::handshake::{FORMAT_OF_QUESTIONS, Introduction, RefusedPeer};
+use super::handshake::{
+    FORMAT_OF_PROCESSES, FORMAT_OF_QUESTIONS, Introduction, Process, RefusedPeer,
+};
 use super::path::Path;
 use super::stream::{Stream, adopt};
 use super::{Peers, lane_name};
@@ -32,6 +34,8 @@ use crate::tls::{Names, Port};
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of handshakes at once; further connections are closed.
 const HANDSHAKES_MAX: usize = 64;
+/// How long a clone's connection stays open and unread, so that it does not dial again at once.
+const CLONE_PAUSE: Duration = Duration::from_secs(2);
 /// The answer to a question. The byte has no meaning.
 const ANSWER: [u8; 1] = [0];
 /// Minimum time between two log lines for the same reason of refusal.
@@ -133,6 +137,15 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
             };
             let (place, level) = ((accepted.peer, accepted.lane), accepted.level);
             let path = shared.peers.path(accepted.peer);
+            if let Some((path, process)) = path.as_ref().zip(accepted.process)
+                && path.is_clone(process).await
+            {
+                let why = RefusedPeer::Clone {
+                    member: accepted.peer,
+                };
+                shared.refuse(why.label(), address, &why);
+                return tokio::time::sleep(CLONE_PAUSE).await;
+            }
             let visit = path
                 .filter(|_| accepted.lane == Lane::Vital)
                 .as_ref()
@@ -173,6 +186,8 @@ struct Accepted {
     asks: bool,
     /// The highest feature level that the dialler supports.
     level: FeatureLevel,
+    /// The incarnation of the dialler's process; older releases do not tell.
+    process: Option<u64>,
 }
 
 impl Accepted {
@@ -240,15 +255,25 @@ impl Shared {
         };
         match self.introduction.on_request(&frame, &names).await {
             Ok((theirs, lane)) => {
-                write_hello(&mut *stream, &self.introduction.welcome(theirs.from))
+                write_hello(&mut *stream, &self.introduction.welcome(&theirs))
                     .await
                     .ok()?;
+                let mut process = None;
+                if theirs.format >= FORMAT_OF_PROCESSES {
+                    let frame = read_hello(&mut *stream).await.ok()?;
+                    let read = Process::read(&frame).and_then(|(it, _)| {
+                        self.introduction.check_origin(it).map(|()| it.incarnation)
+                    });
+                    let read = read.inspect_err(|why| self.refuse(why.label(), address, why));
+                    process = Some(read.ok()?);
+                }
                 Some(Accepted {
                     stream,
                     peer: theirs.from,
                     lane,
                     asks: theirs.format >= FORMAT_OF_QUESTIONS,
                     level: theirs.features.1,
+                    process,
                 })
             }
             Err(refused) => {

@@ -6,18 +6,23 @@
 //! at once.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_replica::Input;
 use quorate_types::ReplicaId;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use crate::publish::recent::Recent;
 use crate::threads::inbox::Inbox;
+
+/// How long to wait for an answer from the peer's address before another process is believed.
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Path {
     peer: ReplicaId,
     inbox: Arc<Inbox>,
     state: watch::Sender<State>,
+    challenge: Notify,
     /// Round trips measured on the vital lane.
     pub(super) round_trips: Recent,
 }
@@ -29,6 +34,10 @@ struct State {
     /// How often the vital lane has connected. Connections from before may be dead without knowing
     /// it.
     renewals: u64,
+    /// The incarnation of the process that the vital lane is connected to, if it tells.
+    process: Option<u64>,
+    /// How often that process was found again at the peer's address.
+    confirmations: u64,
     /// How often the peer has connected here. After that it can probably be reached, too.
     visits: u64,
     /// Open vital connections from the peer.
@@ -45,17 +54,44 @@ impl Path {
             peer,
             inbox,
             state: watch::Sender::new(State::default()),
+            challenge: Notify::new(),
             round_trips: Recent::default(),
         }
     }
 
     /// The vital lane has a new connection.
-    pub(super) fn renew(&self) {
+    pub(super) fn renew(&self, process: Option<u64>) {
         self.state.send_modify(|state| {
-            state.is_up = true;
+            (state.is_up, state.process) = (true, process);
             state.renewals += 1;
             (state.is_refused, state.is_gone) = (false, false);
         });
+    }
+
+    /// Whether a process that claims to be the peer is a copy of it: another one still answers at
+    /// the peer's address.
+    pub(super) async fn is_clone(&self, claimant: u64) -> bool {
+        let is_taken = |it: &State| it.is_up && it.process.is_some_and(|it| it != claimant);
+        let mut state = self.state.subscribe();
+        let before = *state.borrow_and_update();
+        if !is_taken(&before) {
+            return false;
+        }
+        self.challenge.notify_one();
+        let verdict =
+            state.wait_for(|it| !is_taken(it) || it.confirmations != before.confirmations);
+        let verdict = tokio::time::timeout(VERIFY_TIMEOUT, verdict).await;
+        matches!(verdict, Ok(Ok(state)) if is_taken(&state))
+    }
+
+    /// Waits until another process claims to be the peer.
+    pub(super) async fn challenged(&self) {
+        self.challenge.notified().await;
+    }
+
+    /// The process that the vital lane is connected to has answered a new connection.
+    pub(super) fn confirm(&self) {
+        self.state.send_modify(|state| state.confirmations += 1);
     }
 
     /// The vital lane lost its connection.
@@ -155,7 +191,7 @@ mod tests {
     fn only_both_ways_closed_and_a_refusal_are_a_hint_and_it_is_given_once() {
         let inbox = Arc::new(Inbox::new());
         let path = Arc::new(Path::new(ReplicaId(2), Arc::clone(&inbox)));
-        path.renew();
+        path.renew(None);
         let visit = path.visit();
         path.lose();
         path.refuse();
@@ -163,7 +199,7 @@ mod tests {
         drop(visit);
         path.refuse();
         assert_eq!(hints(&inbox), 1);
-        path.renew();
+        path.renew(None);
         drop(path.visit());
         assert_eq!(hints(&inbox), 0, "it can be reached");
         path.lose();

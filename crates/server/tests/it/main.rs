@@ -28,4 +28,5 @@ mod shards;
 mod shutdown;
 mod snapshot;
 mod tls;
+mod transport;
 mod watch;

@@ -106,3 +106,40 @@ async fn probes_have_a_port_of_their_own_where_it_is_wanted() {
     let (status, _) = get(at, "/v3/kv/range").await;
     assert_eq!(status, 404, "nothing but probes is served there");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_may_be_out_of_date_names_no_leader_and_serves_no_watch() {
+    use tokio_stream::StreamExt;
+    let mut cluster = Cluster::start(3).await;
+    cluster.leader().await;
+    let client = cluster.client(0).await;
+    create_names(&client, &[group("g")]).await;
+    let mut node = Node::open(&client, "n1", 3_000).await;
+    node.contend(&[group("g")]).await.unwrap();
+    node.until("it leads", |told| told.leads() == 1).await;
+    let at = cluster.server(0).client_address();
+    assert_eq!(get(at, "/leader/g").await.0, 200);
+    let all = || quorate_wire::api::WatchGroups {
+        prefix: String::new(),
+        min_revision: quorate_types::Revision::ZERO,
+    };
+    let watch = client.watch_groups(all()).await.unwrap();
+    cluster.kill(1);
+    cluster.kill(2);
+    let ended = tokio::time::timeout(PATIENCE, watch.filter_map(Result::err).next()).await;
+    assert!(ended.unwrap().unwrap().message.contains("out of date"));
+    assert_eq!(get(at, "/leader/g").await.0, 503);
+
+    cluster.kill(0);
+    cluster.restart(0);
+    let (status, body) = get(at, "/leader/g").await;
+    assert!(status == 503 && body.contains("not caught up"), "{body}");
+    assert!(cluster.client(0).await.watch_groups(all()).await.is_err());
+    let read = pb::RangeRequest {
+        key: "k".into(),
+        serializable: true,
+        ..Default::default()
+    };
+    let refused = KvClient::new(channel(&cluster, 0).await).range(read).await;
+    assert_eq!(refused.unwrap_err().code(), Code::Unavailable);
+}

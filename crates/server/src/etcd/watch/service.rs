@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use quorate_wire::SmallBuffers;
 use quorate_wire::etcd::etcdserverpb as pb;
 use tonic::body::Body;
-use tonic::codec::{BufferSettings, Codec, EncodeBuf, Encoder};
+use tonic::codec::{BufferSettings, Codec, CompressionEncoding, EncodeBuf, Encoder};
 use tonic::codegen::Service;
 use tonic::server::{Grpc, NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
@@ -39,7 +39,9 @@ impl Service<http::Request<Body>> for WatchService {
             if request.uri().path() != "/etcdserverpb.Watch/Watch" {
                 return Ok(Status::unimplemented("").into_http());
             }
-            let mut grpc = Grpc::new(WatchCodec).max_decoding_message_size(MESSAGE_BYTES_MAX);
+            let mut grpc = Grpc::new(WatchCodec)
+                .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                .accept_compressed(CompressionEncoding::Gzip);
             Ok(grpc.streaming(method, request).await)
         })
     }

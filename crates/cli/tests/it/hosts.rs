@@ -1,0 +1,175 @@
+//! Servers and clients among proxies, clones, low limits and readers that go away.
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use rustix::process::Signal;
+
+use crate::harness::{Cluster, Process, eventually, free_ports, quorate, run};
+
+fn log_of(cluster: &Cluster, at: usize) -> String {
+    std::fs::read_to_string(cluster.log_path(at)).unwrap()
+}
+
+fn ask(endpoint: &str, arguments: &[&str]) -> Command {
+    let mut command = quorate();
+    command
+        .args(["--endpoints", endpoint, "--timeout", "3s"])
+        .args(arguments);
+    command
+}
+
+fn await_writes(cluster: &Cluster, at: usize) {
+    eventually("the server takes a write", || {
+        (run(&mut ask(&cluster.endpoint(at), &["kv", "put", "a", "b"])).code == 0).then_some(())
+    });
+}
+
+#[test]
+fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
+    let mut cluster = Cluster::prepare();
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    rustix::io::ioctl_fionbio(&writer, true).unwrap();
+    while writer.write(b"full").is_ok() {}
+    rustix::io::ioctl_fionbio(&writer, false).unwrap();
+    let _first = Process::spawn(cluster.server_command(0).stderr(writer));
+    cluster.start_server(1);
+    await_writes(&cluster, 0);
+    drop(reader);
+    cluster.kill_server(1);
+    cluster.start_server(2);
+    await_writes(&cluster, 0);
+}
+
+#[test]
+fn clients_cannot_take_the_files_that_a_server_needs() {
+    let mut cluster = Cluster::prepare();
+    let plain = cluster.server_command(0);
+    let mut limited = Command::new("sh");
+    limited.args(["-c", "ulimit -n 200 && exec \"$@\"", "sh"]);
+    limited.arg(plain.get_program()).args(plain.get_args());
+    let log = std::fs::File::create(cluster.log_path(0)).unwrap();
+    let first = Process::spawn(limited.stderr(log));
+    cluster.start_server(1);
+    await_writes(&cluster, 0);
+    let address = cluster.endpoint(0).replace("http://", "");
+    let clients: Vec<_> = (0..200)
+        .map(|_| TcpStream::connect(&address).unwrap())
+        .collect();
+    eventually("the limit is reached", || {
+        log_of(&cluster, 0)
+            .contains("new clients wait")
+            .then_some(())
+    });
+    let open = std::fs::read_dir(format!("/proc/{}/fd", first.id())).unwrap();
+    assert!(open.count() < 170);
+    drop(clients);
+    await_writes(&cluster, 0);
+}
+
+#[test]
+fn a_clone_of_a_server_is_refused_and_named() {
+    let mut cluster = Cluster::start();
+    let (original, copy) = (
+        cluster.data_dir(0).to_owned(),
+        cluster.directory().join("clone"),
+    );
+    cluster.server(0).signal(Signal::STOP);
+    run(Command::new("cp").arg("-a").args([&original, &copy])).ok();
+    cluster.server(0).signal(Signal::CONT);
+    cluster.place(0, &copy);
+    let ports: Vec<_> = free_ports(2)
+        .iter()
+        .map(|it| format!("127.0.0.1:{it}"))
+        .collect();
+    let mut clone = cluster.server_command_on(0, &ports[0], &ports[1]);
+    let _clone = Process::spawn(clone.stderr(Stdio::null()));
+    for at in [1, 2] {
+        eventually("the clone is named", || {
+            let log = log_of(&cluster, at);
+            log.contains("a second process claims to be member 1")
+                .then_some(())
+        });
+    }
+    cluster.kill_server(2);
+    await_writes(&cluster, 0);
+}
+
+#[test]
+fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
+    let old = Cluster::start();
+    let mut new = Cluster::prepare();
+    let file = |at: usize| old.directory().join(format!("saved-{at}"));
+    for at in 0..2 {
+        old.run(&["kv", "put", "k", &format!("v{at}")]).ok();
+        old.run(&["snapshot", "save", file(at).to_str().unwrap()])
+            .ok();
+    }
+    for at in 0..3 {
+        let server = new.server_command(at);
+        let mut restore = quorate();
+        restore.args(["snapshot", "restore"]).arg(file(at / 2));
+        run(restore.args(server.get_args().skip_while(|it| *it != "--name"))).ok();
+        new.start_server(at);
+    }
+    let get = |at: usize| run(&mut ask(&new.endpoint(at), &["kv", "get", "k"]));
+    eventually("the two equal members serve", || {
+        get(0).out.contains("v0").then_some(())
+    });
+    eventually("the third is named", || {
+        log_of(&new, 2)
+            .contains("restored from different snapshots")
+            .then_some(())
+    });
+    assert_ne!(get(2).code, 0);
+}
+
+/// Passes each new connection on to the chosen one of two addresses.
+fn balance(targets: [String; 2], chosen: Arc<AtomicUsize>) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let Ok(server) = TcpStream::connect(&targets[chosen.load(Ordering::SeqCst)]) else {
+                continue;
+            };
+            let back = (server.try_clone().unwrap(), client.try_clone().unwrap());
+            for (mut from, mut to) in [(client, server), back] {
+                std::thread::spawn(move || {
+                    let mut chunk = [0; 4096];
+                    while let Ok(read @ 1..) = from.read(&mut chunk) {
+                        let _ = to.write_all(&chunk[..read]);
+                    }
+                    let _ = to.shutdown(Shutdown::Write);
+                });
+            }
+        }
+    });
+    address
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_behind_a_balancer_leaves_a_server_without_a_leader() {
+    let mut cut_off = Cluster::prepare();
+    cut_off.start_server(0);
+    let served = Cluster::start();
+    let targets = [&cut_off, &served].map(|it| it.endpoint(0).replace("http://", ""));
+    let chosen = Arc::new(AtomicUsize::new(0));
+    let endpoint = balance(targets, Arc::clone(&chosen));
+    let options = quorate_client::ClientOptions {
+        timeout: std::time::Duration::from_secs(30),
+        ..Default::default()
+    };
+    let client = quorate_client::Client::connect([endpoint], options)
+        .await
+        .unwrap();
+    chosen.store(1, Ordering::SeqCst);
+    let name = quorate_client::GroupName::new("g").unwrap();
+    client
+        .create_groups(vec![(name, Default::default())])
+        .await
+        .unwrap();
+}

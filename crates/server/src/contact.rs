@@ -1,0 +1,105 @@
+//! Whether this server's own state is recent enough to answer from. After a start it may be
+//! arbitrarily old, and without a leader it stands still.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_types::Revision;
+use quorate_wire::api::{ApiError, ApiErrorKind};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use crate::api::ApiState;
+
+/// How long calls and streams continue without a leader: three of etcd's default election timeouts.
+///
+/// New calls have this time, too. When the leader's server dies, its clients reconnect to the
+/// others during the election, and the Go client gives up a watch for good once it is refused.
+pub(crate) const NO_LEADER_TIME: Duration = Duration::from_secs(3);
+/// How long a call waits for a server that has just started.
+const START_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Seen {
+    has_caught_up: bool,
+    /// Since when no leader is known.
+    lost_at: Option<Instant>,
+}
+
+/// This server's contact with the cluster. [`follow_forever`] keeps it up to date.
+#[derive(Debug, Default)]
+pub(crate) struct Contact(watch::Sender<Seen>);
+
+impl Contact {
+    /// Waits briefly until this server has applied all that was committed before its start.
+    pub(crate) async fn caught_up(&self) -> Result<(), ApiError> {
+        if self.0.borrow().has_caught_up {
+            return Ok(());
+        }
+        let mut seen = self.0.subscribe();
+        let waited = timeout(START_TIMEOUT, seen.wait_for(|it| it.has_caught_up)).await;
+        waited.map(drop).map_err(|_| {
+            let message = "this server has not caught up since its start: ask another server";
+            ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100)
+        })
+    }
+
+    /// Refuses if no leader was known for `limit`.
+    pub(crate) fn check(&self, limit: Duration) -> Result<(), ApiError> {
+        match self.0.borrow().lost_at.filter(|at| at.elapsed() >= limit) {
+            Some(_) => Err(cut_off()),
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until no leader was known for [`NO_LEADER_TIME`].
+    pub(crate) async fn lost(&self) -> ApiError {
+        let mut seen = self.0.subscribe();
+        loop {
+            let lost_at = seen.borrow_and_update().lost_at;
+            let deadline = lost_at.unwrap_or_else(Instant::now) + NO_LEADER_TIME;
+            tokio::select! {
+                () = sleep_until(deadline), if lost_at.is_some() => return cut_off(),
+                _ = seen.changed() => {}
+            }
+        }
+    }
+}
+
+fn cut_off() -> ApiError {
+    let message = "this server has no leader, so its state may be out of date: ask another server";
+    ApiError::new(ApiErrorKind::NoLeader, message).retry_after_ms(100)
+}
+
+/// Runs until the server stops.
+pub(crate) async fn follow_forever(api: Arc<ApiState>) {
+    let catching_up = async {
+        let (mut role, mut members) = (api.role.clone(), api.membership.clone());
+        // A witness has no state to catch up.
+        while (members
+            .wait_for(|it| !it.configuration.is_witness(api.own))
+            .await)
+            .is_ok()
+            && role.wait_for(|it| it.leader.is_some()).await.is_ok()
+        {
+            if let Ok(index) = api.read_index().await {
+                drop(api.publisher.reached(index, Revision::ZERO).await);
+                return api.contact.0.send_modify(|it| it.has_caught_up = true);
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    };
+    let _ = tokio::join!(catching_up, follow_leader(&api));
+}
+
+async fn follow_leader(api: &ApiState) -> Result<Infallible, watch::error::RecvError> {
+    let mut role = api.role.clone();
+    loop {
+        role.wait_for(|it| it.leader.is_none()).await?;
+        (api.contact.0).send_modify(|it| it.lost_at = Some(Instant::now()));
+        role.wait_for(|it| it.leader.is_some()).await?;
+        api.contact.0.send_modify(|it| it.lost_at = None);
+    }
+}

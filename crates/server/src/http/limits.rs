@@ -1,0 +1,62 @@
+//! The limits of the client port (docs/operating/server.md#limits-of-the-client-port). The defaults
+//! of `h2` are made for browsers, and close the connections of healthy gRPC clients.
+
+use std::error::Error;
+use std::time::Duration;
+
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::server::conn::auto;
+use rustix::process::{Resource, getrlimit};
+
+const CONNECTIONS_MAX: u64 = 16_384;
+/// Connections on the separate port for probes.
+pub(crate) const PROBE_CONNECTIONS_MAX: usize = 32;
+/// File descriptors that clients cannot take: for the log, snapshots, peers and probes.
+const FILES_RESERVED: u64 = 512;
+const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
+const HEADER_BYTES_MAX: u32 = 32 * 1024;
+/// Maximum number of calls on one connection. A client may have thousands of calls waiting on its
+/// only connection, and the calls that they wait for must still get through. etcd has no limit;
+/// this one only stops clients that never end their calls.
+const STREAMS_MAX: u32 = 65_536;
+/// Calls that a client has cancelled before this server has looked at them, as after a pause.
+const CANCELLED_MAX: usize = 16_384;
+/// Frames for calls that are over, in a connection's whole life. Each early refusal can cause one.
+const LATE_FRAMES_MAX: usize = 1 << 24;
+/// `h2` lets unread frames under 256 bytes take half of this in overhead. So it must be far above a
+/// stream's window of 1 MiB, which etcd's Go client fills with keep-alives of 15 bytes.
+const CONNECTION_WINDOW_BYTES: u32 = 64 * 1024 * 1024;
+
+/// How many clients fit beside the files that the server needs itself.
+pub(crate) fn connections_max() -> usize {
+    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let free = files - FILES_RESERVED.min(files / 2);
+    usize::try_from(free.min(CONNECTIONS_MAX)).expect("it is small")
+}
+
+pub(super) fn builder() -> auto::Builder<TokioExecutor> {
+    let mut builder = auto::Builder::new(TokioExecutor::new());
+    builder
+        .http1()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEADER_TIMEOUT)
+        .max_buf_size(HEADER_BYTES_MAX as usize);
+    builder
+        .http2()
+        .timer(TokioTimer::new())
+        .max_header_list_size(HEADER_BYTES_MAX)
+        .max_concurrent_streams(STREAMS_MAX)
+        .max_pending_accept_reset_streams(CANCELLED_MAX)
+        .max_local_error_reset_streams(LATE_FRAMES_MAX)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .keep_alive_interval(Duration::from_secs(10))
+        .keep_alive_timeout(Duration::from_secs(10));
+    builder
+}
+
+/// Whether a connection was closed because of one of these limits.
+pub(super) fn is_exceeded(error: &(dyn Error + 'static)) -> bool {
+    let mut causes = std::iter::successors(Some(error), |it| (*it).source());
+    let found = causes.find_map(|it| it.downcast_ref::<h2::Error>());
+    found.is_some_and(|it| it.is_library() && it.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM))
+}
