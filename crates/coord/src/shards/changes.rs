@@ -76,16 +76,16 @@ impl State {
         tenure?.node.as_ref()
     }
 
-    /// `acks` follows the spec only once the set has its size, or writes would wait for copies that
-    /// do not exist yet. Until then it rises to a majority of the members.
+    /// `acks` follows the spec only once the set has its size. On the way it is a majority of the
+    /// members, within its old and new value, so that a set that stops halfway survives failures.
     fn next_set(&self, id: GroupId, members: Vec<Member>) -> ReplicaSet {
         let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
         let current = self.membership_of(id).map_or(0, |it| it.set.acks);
         let (wanted, size) = (acks_of(spec), spec.replicas as usize);
+        let half = members.len() as u32 / 2;
         let acks = match members.len().cmp(&size) {
-            Ordering::Less if wanted > current => (members.len() as u32 / 2).clamp(current, wanted),
-            // A set that shrinks must keep enough followers, in case it has to stop halfway.
-            Ordering::Greater if wanted < current => current.min(members.len() as u32 - 1),
+            Ordering::Less if wanted > current => half.clamp(current, wanted),
+            Ordering::Greater if wanted < current => half.clamp(wanted, current),
             _ => wanted,
         };
         ReplicaSet::new(members, acks)
@@ -375,6 +375,14 @@ impl State {
                 self.drop_change(cx, id);
                 let revision = self.revision_next();
                 self.edit_membership(cx, id, |membership| {
+                    for member in &membership.set.members {
+                        // A copy that leaves stops following, and has to load before it returns.
+                        if let Some(standing) = membership.standing.get_mut(&member.node)
+                            && next.member_on(&member.node).is_none()
+                        {
+                            standing.is_loaded = false;
+                        }
+                    }
                     membership.set = next;
                     membership.confirmed = revision;
                 });

@@ -36,7 +36,7 @@ pub(crate) struct Placed {
     pub(crate) nodes: Vec<usize>,
     /// Nodes that have its data, but are not to keep it. They come first for a new replica.
     pub(crate) spare: Vec<usize>,
-    /// Spare nodes that take the place of absent ones at once, because it cannot serve without.
+    /// Spare nodes that take the place of absent ones at once.
     pub(crate) standby: Vec<usize>,
     /// Nodes that have not loaded it yet, so that choosing others costs no copy.
     pub(crate) empty: Vec<usize>,

@@ -31,8 +31,8 @@ pub(super) fn stalled_loads(
     })
 }
 
-/// The surplus members that a shard has to keep, because too few of its wanted nodes are there to
-/// acknowledge a write. Otherwise a set that shrinks would wait for the absent ones.
+/// The surplus members that take the place of absent nodes: while a set shrinks, which would stop
+/// halfway otherwise, or if too few of its wanted nodes are there to acknowledge a write.
 pub(super) fn standby(state: &State, id: GroupId) -> Vec<&NodeName> {
     let shard = &state.shards.shards[&id];
     let Some(membership) = state.membership_of(id).filter(|_| shard.is_moving()) else {
@@ -41,7 +41,8 @@ pub(super) fn standby(state: &State, id: GroupId) -> Vec<&NodeName> {
     let spec = &state.shards.sets[&shard.set].spec;
     let is_open =
         |node: &&NodeName| (state.shards.hosts.get(*node)).is_some_and(|it| it.is_open(spec));
-    if shard.wanted().filter(is_open).count() > acks_of(spec) as usize {
+    let acks = acks_of(spec);
+    if membership.set.acks <= acks && shard.wanted().filter(is_open).count() > acks as usize {
         return Vec::new();
     }
     let surplus = (shard.replicas.iter()).filter(|it| it.phase == ReplicaPhase::Surplus);

@@ -42,6 +42,7 @@ pub(super) fn node_spec(name: &str) -> NodeSpec {
     }
 }
 
+#[derive(Clone)]
 pub(super) struct World {
     pub(super) state: State,
     pub(super) index: LogIndex,

@@ -12,6 +12,7 @@ const LOWER: &str = "s/0000";
 const UPPER: &str = "s/0001";
 
 /// All nodes host all shards. A copy's id is its session's.
+#[derive(Clone)]
 struct Stores {
     world: World,
     sessions: BTreeMap<&'static str, SessionKey>,
@@ -579,9 +580,10 @@ fn loss_is_not_accepted_while_a_node_opens_the_copy_that_it_brought() {
 }
 
 #[test]
-fn set_that_shrinks_keeps_live_nodes_if_those_that_were_to_stay_fail() {
-    for (replicas, failures) in [(1, 1), (3, 2)] {
-        let mut stores = Stores::new(&["a", "b", "c", "d", "e"], 1);
+fn set_that_shrinks_ends_on_live_nodes_whichever_followers_fail_halfway() {
+    let cases = [1, 3].map(|replicas| (replicas + 1..=7).map(move |size| (replicas, size)));
+    for (replicas, size) in cases.into_iter().flatten() {
+        let mut halfway = Stores::new(&["a", "b", "c", "d", "e", "f", "g"], 1);
         let set = |it: &Stores| {
             it.world
                 .state
@@ -590,20 +592,40 @@ fn set_that_shrinks_keeps_live_nodes_if_those_that_were_to_stay_fail() {
                 .set
                 .clone()
         };
-        stores.ask_for(replicas);
-        while set(&stores).members.len() > replicas as usize + 1 {
-            stores.run(1);
+        halfway.ask_for(replicas as u32);
+        while set(&halfway).members.len() > size
+            || halfway.world.group(LOWER).phase != Phase::Active
+        {
+            halfway.run(1);
         }
-        let shard = stores.world.state.shard(&group(LOWER)).unwrap().clone();
-        for wanted in shard.wanted().take(failures) {
-            let session = stores.sessions.remove(wanted.as_str()).unwrap();
-            stores.world.expire(&[session]);
+        let (members, leader) = (set(&halfway).members, halfway.leader(LOWER));
+        let followers = members.iter().filter(|it| it.data.0 != leader.id.0);
+        for failures in 0..1_u32 << (members.len() - 1) {
+            if members.len() - failures.count_ones() as usize <= replicas / 2 {
+                continue;
+            }
+            let mut stores = halfway.clone();
+            for (_, failed) in (0..)
+                .zip(followers.clone())
+                .filter(|(at, _)| failures >> at & 1 == 1)
+            {
+                let session = stores.sessions.remove(failed.node.as_str()).unwrap();
+                stores.world.expire(&[session]);
+            }
+            stores.run(60);
+            let set = set(&stores);
+            let live =
+                (set.members.iter()).filter(|it| stores.sessions.contains_key(it.node.as_str()));
+            assert!(
+                live.count() > set.acks as usize,
+                "{size} {failures:b}: {set:?}"
+            );
+            assert_eq!(
+                set.acks as usize,
+                replicas / 2,
+                "{size} {failures:b}: {set:?}"
+            );
         }
-        stores.run(40);
-        let set = set(&stores);
-        let live = (set.members.iter()).filter(|it| stores.sessions.contains_key(it.node.as_str()));
-        assert!(live.count() > set.acks as usize, "{set:?}");
-        assert_eq!(set.members.len(), replicas as usize, "{set:?}");
     }
 }
 
