@@ -13,6 +13,7 @@ const DEFAULT_HEALTH_INTERVAL: Duration = Duration::from_secs(2);
 const DEFAULT_HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
 /// The servers' limit.
 const COMMANDS_MAX: usize = 100;
+const OFFER_BYTES_MAX: usize = 64 * 1024;
 /// Longer times count as this, so that deadlines cannot overflow.
 const TIME_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
@@ -74,6 +75,9 @@ pub enum ConfigError {
     /// There are more commands than the servers accept.
     #[error("{0} commands are too many: an agent offers at most {COMMANDS_MAX}")]
     TooManyCommands(usize),
+    /// Labels and names are too large to be offered.
+    #[error("labels and names of commands have {0} bytes: at most {OFFER_BYTES_MAX} fit")]
+    TooLarge(usize),
     /// A file that was read again names another node or directory.
     #[error("`node` and `state_dir` change only when the agent restarts")]
     NeedsRestart,
@@ -89,6 +93,11 @@ impl Config {
         NodeName::new(&config.node)?;
         if config.commands.len() > COMMANDS_MAX {
             return Err(ConfigError::TooManyCommands(config.commands.len()));
+        }
+        let labels = config.labels.iter().flat_map(|(name, value)| [name, value]);
+        let bytes = labels.chain(config.commands.keys()).map(String::len).sum();
+        if bytes > OFFER_BYTES_MAX {
+            return Err(ConfigError::TooLarge(bytes));
         }
         for (name, recipe) in &config.commands {
             check_command(name, &recipe.run, [&recipe.timeout])?;

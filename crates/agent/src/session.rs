@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_client::api::{AgentView, ApiErrorKind};
 use quorate_client::{
@@ -24,7 +24,7 @@ use crate::step::run_step;
 /// Pause before the agent tries again to open a session, or to make its offer.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Without a health command: how often to look whether the offer has to be made again.
-const OFFER_INTERVAL: Duration = Duration::from_secs(10);
+const OFFER_INTERVAL: Duration = Duration::from_secs(2);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why an agent cannot go on.
@@ -43,10 +43,14 @@ pub(crate) struct Agent {
     pub(crate) node: NodeName,
     pub(crate) journal: Journal,
     pub(crate) is_exiting: AtomicBool,
+    /// Each step that is being carried out holds a clone.
+    running: Arc<()>,
     session: Session,
     config: watch::Receiver<Arc<Config>>,
     /// What the servers surely know. The lock keeps an older result from overtaking a newer one.
     offered: Mutex<Option<(AgentView, NodeHealth)>>,
+    /// Since when the servers' last offer is out of date.
+    untold: Arc<std::sync::Mutex<Option<Instant>>>,
 }
 
 impl Agent {
@@ -65,7 +69,12 @@ impl Agent {
     async fn refresh(&self) -> Result<Option<FencingToken>, Error> {
         let mut offered = self.offered.lock().await;
         let config = Arc::clone(&self.config.borrow());
+        // A command that is being stopped, or cannot be, may still take the node down.
+        let is_idle = Arc::strong_count(&self.running) == 1;
         let health = match &config.health {
+            _ if is_idle && matches!(self.journal.try_lock(), Ok(None)) => {
+                NodeHealth::Failing("the command of an earlier step still runs".into())
+            }
             Some(command) => probe(command, &self.node).await,
             None => NodeHealth::Unchecked,
         };
@@ -83,6 +92,9 @@ impl Agent {
         {
             return Ok(None);
         }
+        if offered.is_some() {
+            *self.untold.lock().expect("no holder panics") = Some(Instant::now());
+        }
         match (offered.take(), &health) {
             (Some((_, was)), NodeHealth::Failing(why)) if !fails(&was) => {
                 log(&format!("the health command fails: {why:?}"));
@@ -93,6 +105,7 @@ impl Agent {
             _ => {}
         }
         let answer = self.session.offer_agent(&view, &health).await?;
+        self.untold.lock().expect("no holder panics").take();
         *offered =
             (answer.is_health_known || health == NodeHealth::Unchecked).then_some((view, health));
         Ok(Some(FencingToken(answer.revision.0)))
@@ -149,7 +162,9 @@ impl Agent {
                     let why = format!("the agent knows no {:?}", order.order.run);
                     return StepOutcome::NeedsOperator(why).into();
                 };
+                let running = Arc::clone(&agent.running);
                 let report = run_step(&agent, recipe, &order, progress).await;
+                drop(running);
                 // The servers must not judge the node by its health before the step.
                 while agent.refresh().await.is_err() {
                     sleep(RETRY_INTERVAL).await;
@@ -247,8 +262,15 @@ pub async fn serve(
     let node = NodeName::new(&first.node).expect("`Config::parse` has checked it");
     let mut stop = pin!(stop);
     loop {
+        let untold = Arc::<std::sync::Mutex<Option<Instant>>>::default();
+        let since = Arc::clone(&untold);
         let options = SessionOptions {
             ttl,
+            // If news does not get through, the servers must not rely on the old health.
+            health: Arc::new(move || {
+                let since = since.lock().expect("no holder panics");
+                since.is_none_or(|it| it.elapsed() < ttl / 2)
+            }),
             ..SessionOptions::default()
         };
         let opened = tokio::select! {
@@ -262,9 +284,11 @@ pub async fn serve(
                     node: node.clone(),
                     journal: open_journal(&first, &session)?,
                     is_exiting: AtomicBool::new(false),
+                    running: Arc::default(),
                     session,
                     config: config.clone(),
                     offered: Mutex::default(),
+                    untold,
                 });
                 let exit = async {
                     (&mut stop).await;

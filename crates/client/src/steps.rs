@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::pin::pin;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_types::{
@@ -158,9 +159,10 @@ impl Session {
         health: &NodeHealth,
     ) -> Result<Offered, Error> {
         let (client, session) = (self.client(), self.key());
+        let seq = self.shared().offers.fetch_add(1, Ordering::Relaxed);
         let offered = self
             .shared()
-            .until_answered(|| client.offer_agent(session, agent, health));
+            .until_answered(|| client.offer_agent(session, agent, health, seq));
         let (done, is_health_known) = match offered.await {
             Err(error) if may_be_too_new(&error) => {
                 let offered = self

@@ -237,7 +237,7 @@ impl State {
                 commands,
             } => {
                 let (by, health) = (&envelope.principal, &NodeHealth::Unchecked);
-                self.offer_steps(cx, by, (*session, node), (labels, commands), health)
+                self.offer_steps(cx, by, (*session, node), (labels, commands), (health, 0))
             }
             Command::ReportStep {
                 session,

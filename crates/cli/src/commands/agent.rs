@@ -120,6 +120,11 @@ mod tests {
             "node = 'n1'\n[commands.a]\nrun = ['a']\ntimeout = 'x'\n",
             "not a time",
         );
+        let large = format!(
+            "node = 'n1'\ncommands = {{}}\nlabels.a = '{}'",
+            "x".repeat(70_000)
+        );
+        refused(&large, "at most 65536 fit");
         std::fs::write(
             &path,
             "\u{feff}node = 'n1'\r\n[commands.a]\r\nrun = ['a']\r\n",

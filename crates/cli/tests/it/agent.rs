@@ -215,6 +215,24 @@ fn a_step_ends_before_the_session_of_its_frozen_agent_and_done_decides_about_it(
 }
 
 #[test]
+fn a_node_is_unhealthy_while_the_command_of_a_step_that_is_over_still_runs() {
+    let host = Host::start(WORK, "");
+    host.await_id("worker");
+    let supervisor = children(host.agent.id())[0];
+    signal(supervisor, Signal::STOP);
+    host.cluster.run(&["op", "exclude", "1", "n1"]).ok();
+    let still_runs = || {
+        host.cluster
+            .run(&["op", "agents"])
+            .ok()
+            .contains("still runs")
+    };
+    eventually("the agent says so", || still_runs().then_some(()));
+    signal(supervisor, Signal::CONT);
+    eventually("the command has ended", || (!still_runs()).then_some(()));
+}
+
+#[test]
 fn an_agent_that_hangs_in_a_read_counts_as_away() {
     let host = Host::start("", "");
     host.watch().ok();

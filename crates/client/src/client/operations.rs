@@ -112,10 +112,11 @@ impl Client {
         session: SessionKey,
         agent: &AgentView,
         health: &NodeHealth,
+        seq: u64,
     ) -> Result<Done, Error> {
         let what = format!("offer to work on node {:?}", agent.node);
         self.change(&what, |api, mutation, timeout| {
-            let request = OfferAgent::new(mutation, session, agent.clone(), health.clone());
+            let request = OfferAgent::new(mutation, session, agent.clone(), health.clone(), seq);
             async move { api.offer_agent(request, timeout).await }
         })
         .await

@@ -44,6 +44,8 @@ pub(crate) struct Shared {
     pub(crate) taken: AtomicU64,
     /// Whether the session has asked for directives about shards.
     pub(crate) hosts_replicas: AtomicBool,
+    /// How many offers it has made as an agent.
+    pub(crate) offers: AtomicU64,
     /// The groups that the session contends for, as far as this side knows.
     standing: Mutex<IndexSet<GroupName, RandomState>>,
     /// Notified after each change of belief.
@@ -117,6 +119,7 @@ impl Shared {
             client,
             taken: AtomicU64::new(0),
             hosts_replicas: AtomicBool::new(false),
+            offers: AtomicU64::new(0),
             standing: Mutex::default(),
             changed: Notify::new(),
             belief: Mutex::new(belief),

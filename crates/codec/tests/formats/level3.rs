@@ -136,6 +136,7 @@ fn operation_commands(session: SessionKey) -> [OperationCommand; 10] {
         labels: node().labels,
         commands: ["restart".to_owned()].into(),
         health,
+        seq: 3,
     };
     let end = |outcome: StepOutcome| {
         let mut report = Box::new(StepReport::from(outcome));

@@ -38,6 +38,8 @@ pub struct KnownAgent {
     pub commands: BTreeSet<String>,
     /// The last result of its health command.
     pub health: NodeHealth,
+    /// The number of its session's last offer.
+    offer_seq: u64,
     /// A session of its node has ended, so the node is down while it has none.
     pub(super) expects_session: bool,
     left_at: Option<ClusterTime>,
@@ -94,7 +96,7 @@ impl State {
         by: &Principal,
         (session, node): (SessionKey, &NodeName),
         (labels, commands): (&BTreeMap<String, String>, &BTreeSet<String>),
-        health: &NodeHealth,
+        (health, seq): (&NodeHealth, u64),
     ) -> Outcome {
         let name = Name::Agent(node.clone());
         self.check_owner(&name, by)?;
@@ -117,10 +119,16 @@ impl State {
             other => other.clone(),
         };
         let known = self.operations.known_agents.get(node);
-        if before != Some(&agent) || known.is_some_and(|it| it.health != health) {
+        if before.is_some() && known.is_some_and(|it| it.offer_seq > seq) {
+            // It was held up on its way, and the agent has told newer health since.
+            return Self::done();
+        }
+        if before != Some(&agent)
+            || known.is_some_and(|it| it.health != health || it.offer_seq != seq)
+        {
             // A session works on one node.
             self.remove_agent(session.id);
-            self.remember_agent(node, &agent, health);
+            self.remember_agent(node, &agent, health, seq);
             let store = Arc::make_mut(&mut self.operations);
             Arc::make_mut(&mut store.agents).insert(node.clone(), agent);
             self.touch_operations(cx);
@@ -129,7 +137,13 @@ impl State {
         Self::done()
     }
 
-    pub(super) fn remember_agent(&mut self, node: &NodeName, agent: &Agent, health: NodeHealth) {
+    pub(super) fn remember_agent(
+        &mut self,
+        node: &NodeName,
+        agent: &Agent,
+        health: NodeHealth,
+        offer_seq: u64,
+    ) {
         if !self.has_planners() {
             return;
         }
@@ -146,6 +160,7 @@ impl State {
             labels: agent.labels.clone(),
             commands: agent.commands.clone(),
             health,
+            offer_seq,
             expects_session: all.get(node).is_some_and(|it| it.expects_session),
             left_at: None,
         };

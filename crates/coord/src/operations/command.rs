@@ -44,6 +44,8 @@ pub enum OperationCommand {
         commands: BTreeSet<String>,
         /// The result of its health command.
         health: NodeHealth,
+        /// Rises with each offer of the session, so that a late one changes nothing.
+        seq: u64,
     },
     /// Reports how an order ended.
     EndStep {
@@ -192,12 +194,13 @@ impl Subcommand for OperationCommand {
                 labels,
                 commands,
                 health,
+                seq,
             } => state.offer_steps(
                 cx,
                 &envelope.principal,
                 (*session, node),
                 (labels, commands),
-                health,
+                (health, *seq),
             ),
             Self::EndStep {
                 session,

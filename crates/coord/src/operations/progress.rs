@@ -117,7 +117,7 @@ impl State {
     /// Takes over the operations and agents of level 2, once, when the level rises.
     pub(crate) fn adopt_operations(&mut self, cx: &mut Context<'_>) {
         for (node, agent) in Arc::clone(&self.operations.agents).iter() {
-            self.remember_agent(node, agent, NodeHealth::Unchecked);
+            self.remember_agent(node, agent, NodeHealth::Unchecked, 0);
         }
         let running: Vec<_> = self
             .running_operations()

@@ -263,6 +263,7 @@ impl ApiState {
             labels: request.agent.labels,
             commands: request.agent.commands,
             health: request.health,
+            seq: request.seq,
         };
         self.done(caller, request.mutation, Command::Operations(offer))
             .await

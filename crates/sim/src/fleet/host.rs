@@ -198,6 +198,7 @@ impl World {
                 .into(),
             commands: ["restart", "compact"].map(str::to_owned).into(),
             health: health.clone(),
+            seq: self.now_ms,
         };
         let offered = self.apply(Command::Operations(offer)).ok().map(|_| health);
         self.hosts[at].agent.as_mut().expect("it runs").offered = offered;

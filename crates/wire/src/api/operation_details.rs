@@ -66,6 +66,8 @@ extensible! {
         agent: AgentView,
         /// The result of its health command.
         health: NodeHealth,
+        /// Rises with each offer of the session.
+        seq: u64,
     }
 }
 

@@ -127,13 +127,15 @@ both_ways!(
         mutation(it.mutation)?,
         session(it.session)?,
         agent(required(it.agent, "agent")?)?,
-        health(it.health)
+        health(it.health),
+        it.seq
     ),
     |it| Self {
         mutation: mutation_to(it.mutation),
         session: session_to(it.session),
         agent: Some(agent_to(it.agent)),
-        health: health_to(it.health)
+        health: health_to(it.health),
+        seq: it.seq
     }
 );
 

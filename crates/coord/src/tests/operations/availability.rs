@@ -8,12 +8,17 @@ use super::*;
 
 impl Store {
     fn set_health(&mut self, at: usize, health: NodeHealth) {
+        self.offer_health(at, health, 0);
+    }
+
+    fn offer_health(&mut self, at: usize, health: NodeHealth, seq: u64) {
         let offer = OperationCommand::Offer {
             session: self.agents[at],
             node: node(NODES[at]),
             labels: [("service".to_owned(), "db".to_owned())].into(),
             commands: ["restart".to_owned()].into(),
             health,
+            seq,
         };
         self.command(offer).unwrap();
     }
@@ -518,4 +523,16 @@ fn old_leader_counts_while_its_command_is_stopped() {
     assert_eq!(store.orders(), []);
     store.world.advance(12_500);
     assert_ne!(store.order().0, store.agents[0]);
+}
+
+#[test]
+fn health_that_arrives_late_does_not_replace_newer_health() {
+    let mut store = Store::new();
+    for seq in [1, 3] {
+        store.offer_health(2, NodeHealth::Failing("down".into()), seq);
+    }
+    store.offer_health(2, NodeHealth::Passing, 2);
+    assert!(store.world.state.outage_of(&node(NODES[2])).is_some());
+    store.offer_health(2, NodeHealth::Passing, 4);
+    assert_eq!(store.world.state.outage_of(&node(NODES[2])), None);
 }
