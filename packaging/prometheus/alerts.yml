@@ -61,6 +61,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} calls a second are refused."
+      - alert: QuorateOverloaded
+        expr: quorate_overloaded == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests wait for admission at {{ $labels.instance }}: quorate status names the callers."
       - alert: QuorateKeySpaceFills
         expr: quorate_kv_size_bytes / quorate_kv_quota_bytes > 0.8
         for: 5m

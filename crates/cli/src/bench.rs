@@ -6,6 +6,7 @@ mod chart;
 mod compare;
 mod failover;
 mod fanout;
+mod flood;
 mod groups;
 mod growth;
 mod light;
@@ -19,7 +20,7 @@ mod zones;
 
 use std::time::Duration;
 
-use case::{Case, Work};
+use case::{Case, Flood, Work};
 use compare::CompareArgs;
 use growth::GrowthArgs;
 use load::Settings;
@@ -50,6 +51,12 @@ A case is an operation and a number, mostly how many are under way at a time:
   moves@N         write and grant leases while N shards move and N steps of an operation wait
   failover@N      kill the servers' leader N times (only in `compare`)
 
+Floods run only if named, and show what a lease and a quiet writer feel:
+  flood-large@N   write values of 200 KB (only in `compare`)
+  flood-small@N   write small values
+  flood-txn@N     sort 40,000 keys in a transaction that writes
+  flood-read@N    read 40,000 keys
+
 Examples:
   quorate bench put@1 put@128
   quorate bench compare --with etcd --runs 5 put@1 put@128
@@ -73,7 +80,8 @@ enum Verb {
 /// What is asked of the servers.
 #[derive(Clone, Debug, clap::Args)]
 struct LoadArgs {
-    /// What to measure; by default every case, and without `compare` only those that etcd knows.
+    /// What to measure; by default every case but floods, and without `compare` only those that
+    /// etcd knows.
     #[arg(value_name = "CASE")]
     cases: Vec<Case>,
     /// How long to measure each case.
@@ -132,6 +140,12 @@ impl BenchArgs {
             // These may be the servers of an etcd.
             cases.retain(|case| !case.work.needs_groups() && case.work != Work::Failover);
         }
+        if let Some(case) = cases.iter().find(|it| it.work == Work::Flood(Flood::Large)) {
+            let what = format!(
+                "{case} drops the history of all keys: only `quorate bench compare` measures it"
+            );
+            return Err(Failure::usage(what).into());
+        }
         for case in cases {
             let outcome = measure(context.endpoints(), case, self.load.settings()).await?;
             if context.format() == Format::Json {
@@ -156,6 +170,7 @@ async fn measure(endpoints: &[String], case: Case, settings: Settings) -> anyhow
         }
         Work::LoseZone => zones::measure(endpoints, case).await,
         Work::Moves => moves::measure(endpoints, case, settings).await,
+        Work::Flood(kind) => flood::measure(endpoints, case, kind, settings).await,
         Work::Repeat(operation) => load::measure(endpoints, case, operation, settings).await,
         Work::Failover => Err(Failure::usage(format!(
             "{case} kills servers: only `quorate bench compare` measures it"

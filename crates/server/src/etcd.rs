@@ -14,7 +14,6 @@ use quorate_replica::{Request as Call, Response as Answer};
 use quorate_types::{LogIndex, Revision, TraceId};
 use quorate_wire::api;
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb, v3lockpb};
-use tokio::sync::Semaphore;
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
@@ -76,9 +75,6 @@ const OLD_REVISIONS_MAX: usize = 3;
 #[derive(Clone)]
 pub(crate) struct Etcd {
     pub(crate) api: Arc<ApiState>,
-    /// Limits concurrent reads of many keys, which run on threads of their own, so that they leave
-    /// processors to other calls.
-    heavy: Arc<Semaphore>,
     quota: Arc<quota::Quota>,
     lease_ids: Arc<lease_ids::LeaseIds>,
     passwords: passwords::Passwords,
@@ -88,12 +84,10 @@ pub(crate) struct Etcd {
 
 impl Etcd {
     pub(crate) fn new(api: Arc<ApiState>, config: &KeySpaceConfig) -> Self {
-        let processors = std::thread::available_parallelism().map_or(1, |n| n.get());
         Self {
             waiting: waiting::Waiting::new(Arc::clone(&api.publisher)),
             api,
             lease_ids: Arc::default(),
-            heavy: Arc::new(Semaphore::new(processors.div_ceil(2))),
             quota: Arc::new(quota::Quota::new(config.quota_bytes)),
             passwords: passwords::Passwords::new(config.bcrypt_cost, config.auth_token_ttl),
         }

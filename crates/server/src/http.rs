@@ -7,6 +7,7 @@ pub(crate) mod limits;
 mod record;
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -33,6 +34,7 @@ use tokio::time::timeout;
 use tokio_util::io::InspectReader;
 use tonic::codegen::Service as _;
 
+use crate::admission::{ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
 use crate::etcd::{Etcd, Gate};
@@ -66,6 +68,7 @@ pub(crate) struct Routes {
 /// Serves the calls of one connection.
 struct Service {
     principal: Principal,
+    address: Option<SocketAddr>,
     routes: Arc<Routes>,
 }
 
@@ -78,12 +81,17 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
-        Box::pin(async move {
+        let header = request.headers().get("grpc-timeout");
+        let origin = Origin {
+            address: self.address,
+            timeout: header.and_then(|it| quorate_wire::grpc_timeout(it.to_str().ok()?)),
+        };
+        Box::pin(ORIGIN.scope(origin, async move {
             match &routes.gate {
                 Some(gate) if Gate::serves(request.uri().path()) => Ok(gate.call(request).await),
                 _ => routes.router.clone().call(request).await,
             }
-        })
+        }))
     }
 }
 
@@ -207,18 +215,39 @@ async fn serve(
     watcher: Watcher,
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
+    let address = stream.peer_addr().ok();
     match tls {
         Some(tls) => {
             let stream = timeout(FIRST_BYTE_TIMEOUT, tls.accept(stream)).await??;
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(stream, place, Service { principal, routes }, watcher).await
+            serve_http(
+                stream,
+                place,
+                Service {
+                    principal,
+                    address,
+                    routes,
+                },
+                watcher,
+            )
+            .await
         }
         None => {
             if timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut [0])).await?? == 0 {
                 return Ok(());
             }
             let principal = crate::tls::anonymous();
-            serve_http(stream, place, Service { principal, routes }, watcher).await
+            serve_http(
+                stream,
+                place,
+                Service {
+                    principal,
+                    address,
+                    routes,
+                },
+                watcher,
+            )
+            .await
         }
     }
 }

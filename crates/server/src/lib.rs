@@ -9,6 +9,7 @@
 pub mod config;
 
 mod access;
+mod admission;
 mod api;
 mod clock;
 mod contact;

@@ -52,6 +52,7 @@ pub(crate) struct Metrics {
     pub(crate) proposals: Counter,
     pub(crate) keep_alives: Counter,
     pub(crate) reads: Counter,
+    pub(crate) overloaded: Gauge,
     pub(crate) refused_overloaded: Counter,
     pub(crate) refused_no_leader: Counter,
     pub(crate) unknown_outcomes: Counter,
@@ -294,6 +295,10 @@ impl Metrics {
                 "quorate_calls_reads_total",
                 "Linearizable reads received by this server.",
             ),
+            overloaded: gauge(
+                "quorate_overloaded",
+                "1 while requests wait long for admission at this server, or are refused.",
+            ),
             refused_overloaded: refused("overloaded"),
             refused_no_leader: refused("no_leader"),
             unknown_outcomes: counter(
@@ -426,6 +431,24 @@ impl Metrics {
 
     pub(crate) fn peer_dropped(&self, lane: &'static str) -> Counter {
         self.labelled("quorate_peer_dropped_messages_total", "lane", lane)
+    }
+
+    /// How many requests of a class wait for admission, and how long those waited that had to.
+    pub(crate) fn admission(&self, class: &'static str) -> (Gauge, Histogram) {
+        let (waiting, waited) = (
+            "quorate_admission_waiting_items",
+            "quorate_admission_wait_seconds",
+        );
+        let help = "Requests that wait for admission, by class.";
+        self.recorder
+            .describe_gauge(waiting.into(), None, help.into());
+        let help = "How long requests waited that were not admitted at once, by class.";
+        (self.recorder).describe_histogram(waited.into(), Some(Unit::Seconds), help.into());
+        let key = |name| Key::from_parts(name, vec![Label::new("class", class)]);
+        (
+            self.recorder.register_gauge(&key(waiting), &METADATA),
+            self.recorder.register_histogram(&key(waited), &METADATA),
+        )
     }
 
     pub(crate) fn set_groups(&self, phase: &'static str, count: usize) {

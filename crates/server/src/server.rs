@@ -13,6 +13,7 @@ use quorate_types::{LogIndex, ReplicaId};
 use tokio::runtime::Runtime;
 use tokio::sync::{Notify, oneshot, watch};
 
+use crate::admission::Admission;
 use crate::api::{ApiState, Calls, TlsPorts, ttl_ms_min_safe};
 use crate::config::{ConfigError, ServerConfig};
 use crate::contact::{self, Contact};
@@ -391,6 +392,8 @@ fn start(
     );
     let (node_hub, dispatching) = NodeHub::new(Arc::clone(&publisher));
     runtime.spawn(dispatching);
+    let admission = Arc::new(Admission::new(Arc::clone(&metrics)));
+    runtime.spawn(Arc::clone(&admission).follow_forever(Arc::clone(&peers)));
     let api = Arc::new(ApiState {
         cluster: config.cluster_id(),
         own,
@@ -409,6 +412,8 @@ fn start(
         timing: config.timing,
         calls: Calls {
             inbox: Arc::clone(&inbox),
+            admission,
+            publisher: Arc::clone(&publisher),
             metrics: Arc::clone(&metrics),
         },
         contact: Contact::default(),

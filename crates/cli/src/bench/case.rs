@@ -19,6 +19,16 @@ pub(crate) enum Work {
     LoseZone,
     Moves,
     Failover,
+    Flood(Flood),
+}
+
+/// What a flood consists of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Flood {
+    Large,
+    Small,
+    Txn,
+    Read,
 }
 
 /// An operation that workers repeat.
@@ -33,7 +43,7 @@ pub(crate) enum Operation {
     Revoke,
 }
 
-const NAMES: [(&str, Work); 16] = [
+const NAMES: [(&str, Work); 20] = [
     ("put", Work::Repeat(Operation::Put)),
     ("range", Work::Repeat(Operation::Range)),
     ("serializable", Work::Repeat(Operation::Serializable)),
@@ -50,6 +60,10 @@ const NAMES: [(&str, Work); 16] = [
     ("lose-zone", Work::LoseZone),
     ("moves", Work::Moves),
     ("failover", Work::Failover),
+    ("flood-large", Work::Flood(Flood::Large)),
+    ("flood-small", Work::Flood(Flood::Small)),
+    ("flood-txn", Work::Flood(Flood::Txn)),
+    ("flood-read", Work::Flood(Flood::Read)),
 ];
 
 impl Work {
@@ -71,7 +85,10 @@ impl Work {
         match self {
             Self::Create | Self::Contend | Self::TakeOver | Self::Leave => (10_000, 1_000_000),
             Self::LoseZone => (1_000, 10_000),
-            Self::Moves => (10_000, 10_000),
+            Self::Moves | Self::Flood(Flood::Small) => (10_000, 10_000),
+            Self::Flood(Flood::Large) => (500, 10_000),
+            Self::Flood(Flood::Txn) => (200, 10_000),
+            Self::Flood(Flood::Read) => (100, 10_000),
             Self::Failover => (3, 100),
             _ => (128, 10_000),
         }

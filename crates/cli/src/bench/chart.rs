@@ -123,6 +123,7 @@ mod tests {
         let outcome = Outcome {
             keep_alive_p99_ms: None,
             interference: None,
+            strain: None,
             case: Case::ALL[0],
             operations: 10,
             refused: 0,

@@ -67,7 +67,12 @@ impl CompareArgs {
             .collect();
         output::show(context.format(), &compared, || table(&compared))?;
         if context.format() == Format::Table {
-            compared.iter().for_each(|it| it.quorate.print_notes());
+            for Compared { quorate, with } in &compared {
+                quorate.print_notes();
+                if let Some(strain) = with.as_ref().and_then(|it| it.strain) {
+                    eprintln!("{} on etcd: {strain}", quorate.case);
+                }
+            }
         }
         Ok(0)
     }

@@ -2,6 +2,7 @@
 
 use std::future::poll_fn;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -69,6 +70,7 @@ pub(super) struct Connection {
 pub(super) struct Method {
     sender: SendRequest<Bytes>,
     uri: Uri,
+    deadline: Option<Duration>,
 }
 
 /// A failed call, with the server's message.
@@ -107,11 +109,20 @@ impl Connection {
         Method {
             sender: self.sender.clone(),
             uri: uri.parse().expect("an endpoint and a name make an address"),
+            deadline: None,
         }
     }
 }
 
 impl Method {
+    /// The same method, whose calls tell the server this deadline, and fail after it.
+    pub(super) fn with_deadline(self, deadline: Duration) -> Self {
+        Self {
+            deadline: Some(deadline),
+            ..self
+        }
+    }
+
     async fn begin(&self) -> Result<(ResponseFuture, SendStream<Bytes>), Refused> {
         let mut request = Request::new(());
         *request.method_mut() = http::Method::POST;
@@ -122,6 +133,10 @@ impl Method {
         if let Some(user) = USER.get() {
             headers.insert("token", user.token.clone());
         }
+        if let Some(deadline) = self.deadline {
+            let value = format!("{}m", deadline.as_millis()).try_into();
+            headers.insert("grpc-timeout", value.expect("it is plain text"));
+        }
         let mut sender = self.sender.clone().ready().await?;
         Ok(sender.send_request(request, false)?)
     }
@@ -131,12 +146,19 @@ impl Method {
         &self,
         request: &impl Message,
     ) -> Result<R, Refused> {
-        let (answer, mut up) = self.begin().await?;
-        up.send_data(framed(request), true)?;
-        let mut down = Down::new(answer).await?;
-        let answer = down.next().await?;
-        down.end().await?;
-        answer.ok_or_else(|| Refused("the answer is empty".to_owned()))
+        let call = async {
+            let (answer, mut up) = self.begin().await?;
+            up.send_data(framed(request), true)?;
+            let mut down = Down::new(answer).await?;
+            let answer = down.next().await?;
+            down.end().await?;
+            answer.ok_or_else(|| Refused("the answer is empty".to_owned()))
+        };
+        match self.deadline {
+            Some(deadline) => (tokio::time::timeout(deadline, call).await)
+                .unwrap_or_else(|_| Err(Refused(format!("no answer within {deadline:?}")))),
+            None => call.await,
+        }
     }
 
     /// A bidirectional stream.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::case::Case;
+use super::flood::Strain;
 use super::light::Refused;
 use super::usage::Usage;
 
@@ -31,6 +32,10 @@ impl Samples {
         self.took.extend(other.took);
         self.refused += other.refused;
         self.why = self.why.take().or(other.why);
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.took.len()
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -74,6 +79,9 @@ pub(crate) struct Outcome {
     /// If shards moved: how much that slowed unrelated writes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) interference: Option<Interference>,
+    /// In a flood: what other clients felt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) strain: Option<Strain>,
 }
 
 /// Unrelated writes while shards move and an operation waits.
@@ -150,6 +158,7 @@ impl Outcome {
             memory_bytes: after.memory,
             keep_alive_p99_ms: None,
             interference: None,
+            strain: None,
         }
     }
 
@@ -157,6 +166,9 @@ impl Outcome {
     pub(super) fn print_notes(&self) {
         if let Some(interference) = &self.interference {
             interference.print(self.case);
+        }
+        if let Some(strain) = self.strain {
+            eprintln!("{}: {strain}", self.case);
         }
         if let Some(ms) = self.keep_alive_p99_ms {
             eprintln!("{}: p99 of keep-alives meanwhile: {ms:.1} ms", self.case);
@@ -182,6 +194,7 @@ impl Outcome {
             load_cpu_us: middle(|run| run.load_cpu_us),
             memory_bytes: middle(|run| run.memory_bytes as f64) as u64,
             interference: Interference::median(runs),
+            strain: Strain::worst(runs.iter().filter_map(|run| run.strain)),
             keep_alive_p99_ms: runs[0]
                 .keep_alive_p99_ms
                 .map(|_| middle(|run| run.keep_alive_p99_ms.unwrap_or_default())),

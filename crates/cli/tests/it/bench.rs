@@ -122,3 +122,35 @@ fn writes_during_moves_are_compared_with_writes_at_rest_and_nothing_is_left() {
         (!groups.contains("quorate-bench") && operation["status"] == "undone").then_some(())
     });
 }
+
+#[test]
+fn a_flood_waits_its_turn_and_is_named_by_status() {
+    let cluster = Cluster::start();
+    let flood = [
+        "bench",
+        "--time",
+        "4s",
+        "--size",
+        "1",
+        "-o",
+        "json",
+        "flood-txn@90",
+    ];
+    let flooding = cluster
+        .quorate(&flood)
+        .stdout(std::process::Stdio::piped())
+        .spawn()
+        .unwrap();
+    eventually("status names the flood", || {
+        let status = cluster.run(&["status"]);
+        let said = status.out + &status.err;
+        (said.contains("bulk writes wait for their turn; ") && said.contains("at 127.0.0.1:"))
+            .then_some(())
+    });
+    let outcome: Value =
+        serde_json::from_slice(&flooding.wait_with_output().unwrap().stdout).unwrap();
+    assert!(outcome["strain"]["keep_alive_p99_ms"].is_f64(), "{outcome}");
+    cluster
+        .run(&["bench", "flood-large"])
+        .fails(2, "drops the history");
+}

@@ -29,7 +29,9 @@ impl State {
         due.saturating_add(self.command_effort(&envelope.command, enough))
     }
 
-    fn command_effort(&self, command: &Command, enough: usize) -> usize {
+    /// The part of [`effort`](Self::effort) that is the command's own.
+    #[must_use]
+    pub fn command_effort(&self, command: &Command, enough: usize) -> usize {
         let sessions = |ids: &mut dyn Iterator<Item = SessionId>| {
             let mut sum = 0_usize;
             for id in ids {

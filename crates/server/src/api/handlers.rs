@@ -239,7 +239,12 @@ impl Api for ServerApi {
 
     async fn list_warnings(&self, _caller: Caller) -> Result<Vec<api::Warning>, ApiError> {
         let status = self.state.replica_status().await?;
-        Ok(warnings::of(&status, &self.state.publisher.version()))
+        let overload = self.state.calls.admission.overload();
+        Ok(warnings::of(
+            &status,
+            &self.state.publisher.version(),
+            overload,
+        ))
     }
 
     async fn transfer_leader(

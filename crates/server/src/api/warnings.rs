@@ -8,8 +8,10 @@ use quorate_wire::api::Warning;
 use crate::operation_watch::OperationHealth;
 use crate::publish::Version;
 
-pub(super) fn of(status: &Status, version: &Version) -> Vec<Warning> {
+pub(super) fn of(status: &Status, version: &Version, overload: Option<String>) -> Vec<Warning> {
     let mut warnings = Vec::from_iter(status.planner_fault.map(of_planner));
+    warnings
+        .extend(overload.map(|why| Warning::new("overloaded", format!("it is overloaded: {why}"))));
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
         warnings.extend(of_shards(version.shard_health()));

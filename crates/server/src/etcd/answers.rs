@@ -10,41 +10,51 @@ use axum::body::Body;
 use axum::http::{HeaderMap, Response};
 use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::{Etcd, MESSAGE_BYTES_MAX};
+use super::{Caller, Etcd, MESSAGE_BYTES_MAX, errors};
+use crate::admission::Seat;
 
 /// Answers of this size are encoded on another thread. For smaller ones the hand-over would take
 /// longer than the encoding.
 const LARGE_BYTES: usize = 64 * 1024;
 
-/// Marks an answer as large, and holds its permit among the heavy reads until it is encoded.
+/// Marks an answer as large, and holds its read's seat until it is encoded.
 #[derive(Clone)]
 struct Large {
-    _place: Arc<OwnedSemaphorePermit>,
+    _seat: Option<Arc<Seat>>,
 }
 
 impl Etcd {
-    /// Runs a read of many keys on a blocking thread, once it has a permit. `work` also returns the
+    /// Runs a read of many keys on a blocking thread, once it is admitted. `work` also returns the
     /// size of its answer in bytes.
     pub(super) async fn aside<T: Send + 'static>(
         &self,
+        caller: &Caller,
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
-        let place = Semaphore::acquire_owned(Arc::clone(&self.heavy))
-            .await
-            .expect("the semaphore is never closed");
-        let (answer, bytes) = tokio::task::spawn_blocking(work)
-            .await
-            .map_err(|_| Status::internal("quorate: the read failed; see the server's log"))??;
-        let mut response = tonic::Response::new(answer);
-        if bytes >= LARGE_BYTES {
-            let _place = Arc::new(place);
-            response.extensions_mut().insert(Large { _place });
-        }
-        Ok(response)
+        let seat = self.api.calls.admission.admit_read(&caller.principal).await;
+        build_aside(Some(seat.map_err(errors::of_refusal)?), work).await
     }
+}
+
+/// Builds an answer on a blocking thread. That of a write has no seat, since it cannot be refused.
+pub(super) async fn build_aside<T: Send + 'static>(
+    seat: Option<Seat>,
+    work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
+) -> Result<tonic::Response<T>, Status> {
+    // The thread keeps the seat, because it goes on although its caller has left.
+    let (built, seat) = tokio::task::spawn_blocking(move || (work(), seat))
+        .await
+        .map_err(|_| Status::internal("quorate: the read failed; see the server's log"))?;
+    let (answer, bytes) = built?;
+    let mut response = tonic::Response::new(answer);
+    if bytes >= LARGE_BYTES {
+        let _seat = seat.map(Arc::new);
+        response.extensions_mut().insert(Large { _seat });
+    }
+    Ok(response)
 }
 
 pub(super) fn finish(mut response: Response<Body>) -> Response<Body> {

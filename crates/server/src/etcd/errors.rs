@@ -9,7 +9,7 @@ use axum::http::HeaderMap;
 use quorate_coord::Rejection;
 use quorate_coord::kv::{AuthError, KvError};
 use quorate_replica::Refusal;
-use quorate_wire::api::ApiError;
+use quorate_wire::api::{ApiError, ApiErrorKind};
 use tonic::{Code, Status};
 
 /// How etcd refuses calls at a learner, which a server without state resembles.
@@ -45,7 +45,10 @@ pub(crate) fn of_refusal(refusal: Refusal) -> Status {
     match refusal {
         Refusal::NoLeader => Status::unavailable("etcdserver: no leader"),
         Refusal::NotLeader { .. } => Status::unavailable("etcdserver: leader changed"),
-        Refusal::Overloaded { .. } => Status::resource_exhausted("etcdserver: too many requests"),
+        Refusal::Overloaded { retry_after_ms } => {
+            let error = ApiError::new(ApiErrorKind::Overloaded, "etcdserver: too many requests");
+            quorate_wire::refusal(error.retry_after_ms(retry_after_ms))
+        }
         Refusal::BadTransfer => Status::failed_precondition("etcdserver: bad leader transferee"),
         Refusal::Witness => Status::unavailable(NOT_SERVED),
         Refusal::FeatureLevel { .. } => Status::failed_precondition(format!("quorate: {refusal}")),
@@ -136,8 +139,6 @@ pub(crate) fn unexpected(reply: &impl std::fmt::Debug) -> Status {
 
 #[cfg(test)]
 mod tests {
-    use quorate_wire::api::ApiErrorKind;
-
     use super::*;
 
     #[test]

@@ -45,7 +45,7 @@ impl Etcd {
         if keys < MANY_KEYS {
             return Ok(Response::new(convert(&reply)));
         }
-        self.aside(move || Ok((convert(&reply), bytes))).await
+        super::answers::build_aside(None, move || Ok((convert(&reply), bytes))).await
     }
 }
 
@@ -89,7 +89,7 @@ impl Kv for Etcd {
             let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
             return Ok(Response::new(convert::range_response(&reply, header)));
         }
-        self.aside(move || {
+        self.aside(&caller, move || {
             let reply = version
                 .state
                 .kv()
@@ -112,7 +112,7 @@ impl Kv for Etcd {
         check_streamed(request.get_ref())?;
         let (version, range) = self.readable(&caller, request.get_ref()).await?;
         let header = self.header(version.state.kv().revision());
-        let read = self.aside(move || {
+        let read = self.aside(&caller, move || {
             let reply = version.state.kv().range(&range);
             Ok((reply.map_err(|e| errors::of_kv(&e))?, 0))
         });
@@ -329,7 +329,7 @@ impl Etcd {
             let reply = read(&txn)?;
             return Ok(Response::new(convert::txn_response(&reply, header)));
         }
-        self.aside(move || {
+        self.aside(caller, move || {
             let reply = read(&txn)?;
             let (_, bytes) = convert::txn_weight(&reply);
             Ok((convert::txn_response(&reply, header), bytes))

@@ -248,7 +248,7 @@ impl Lease for Etcd {
         let caller = self.caller(&request)?;
         let version = self.read(&caller, false).await?;
         let header = self.header(version.state.kv().revision());
-        self.aside(move || {
+        self.aside(&caller.clone(), move || {
             // As in etcd, this needs the right to read all keys of all leases.
             let mut keys = version.state.kv().leased_keys().cloned();
             caller.check(version.state.auth(), |auth, user| {

@@ -15,7 +15,7 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use super::convert::signed;
-use super::{COMPATIBLE_CLUSTER_VERSION, COMPATIBLE_VERSION, Etcd, errors};
+use super::{COMPATIBLE_CLUSTER_VERSION, COMPATIBLE_VERSION, Caller, Etcd, errors};
 
 /// Bytes of a snapshot in one message, as in etcd.
 const CHUNK_BYTES: usize = 32 * 1024;
@@ -52,9 +52,9 @@ fn alarm_text((kind, member): (AlarmKind, ReplicaId)) -> String {
 
 impl Etcd {
     /// The hash of the key space's history, and its newest revision.
-    async fn hash_all(&self) -> Result<Response<(u32, u64)>, Status> {
+    async fn hash_all(&self, caller: &Caller) -> Result<Response<(u32, u64)>, Status> {
         let version = self.api.publisher.version();
-        self.aside(move || {
+        self.aside(caller, move || {
             let store = version.state.kv();
             Ok(((store.hash(0), store.revision()), 0))
         })
@@ -62,10 +62,14 @@ impl Etcd {
     }
 
     /// The hash of the keys at a revision; 0 means the newest.
-    async fn hash_at(&self, revision: i64) -> Result<Response<pb::HashKvResponse>, Status> {
+    async fn hash_at(
+        &self,
+        caller: &Caller,
+        revision: i64,
+    ) -> Result<Response<pb::HashKvResponse>, Status> {
         let version = self.api.publisher.version();
         let header = self.header(version.state.kv().revision());
-        self.aside(move || {
+        self.aside(caller, move || {
             let store = version.state.kv();
             let (now, compacted) = (store.revision(), store.compacted());
             let asked = u64::try_from(revision).unwrap_or(0);
@@ -209,8 +213,9 @@ impl Maintenance for Etcd {
         &self,
         request: Request<pb::HashRequest>,
     ) -> Result<Response<pb::HashResponse>, Status> {
-        self.check_admin(&self.caller(&request)?)?;
-        let (hash, revision) = self.hash_all().await?.into_inner();
+        let caller = self.caller(&request)?;
+        self.check_admin(&caller)?;
+        let (hash, revision) = self.hash_all(&caller).await?.into_inner();
         Ok(Response::new(pb::HashResponse {
             header: Some(self.header(revision)),
             hash,
@@ -221,8 +226,9 @@ impl Maintenance for Etcd {
         &self,
         request: Request<pb::HashKvRequest>,
     ) -> Result<Response<pb::HashKvResponse>, Status> {
-        self.check_admin(&self.caller(&request)?)?;
-        self.hash_at(request.get_ref().revision).await
+        let caller = self.caller(&request)?;
+        self.check_admin(&caller)?;
+        self.hash_at(&caller, request.get_ref().revision).await
     }
 
     type SnapshotStream = Pin<Box<dyn Stream<Item = Result<pb::SnapshotResponse, Status>> + Send>>;
@@ -237,7 +243,7 @@ impl Maintenance for Etcd {
         let version = self.read(&caller, false).await?;
         let configuration = self.api.membership.borrow().configuration.clone();
         let (backup, revision) = self
-            .aside(move || {
+            .aside(&caller, move || {
                 let (index, term) = version.state.applied();
                 let meta = SnapshotMeta {
                     last: LogPosition { term, index },

@@ -14,6 +14,8 @@ pub(crate) struct Recent(Mutex<VecDeque<(Instant, Duration)>>);
 pub(crate) struct Summary {
     /// The median, which a single spike does not move.
     pub(crate) typical: Duration,
+    /// The minimum, which load does not move.
+    pub(crate) least: Duration,
     /// The maximum.
     pub(crate) worst: Duration,
     /// Time since the last measurement.
@@ -46,6 +48,7 @@ impl Recent {
         lengths.sort_unstable();
         Some(Summary {
             typical: lengths[(lengths.len() - 1) / 2],
+            least: lengths[0],
             worst: lengths[lengths.len() - 1],
             age: now.saturating_duration_since(last),
         })

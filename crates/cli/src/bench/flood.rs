@@ -1,0 +1,315 @@
+//! Floods, and what they do to a client that keeps a lease alive and to a quiet writer.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use quorate_wire::etcd::etcdserverpb as pb;
+use serde::Serialize;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+
+use super::bystander::Bystander;
+use super::case::{Case, Flood};
+use super::light::{Connection, Method, Refused};
+use super::load::{Settings, connect, methods};
+use super::outcome::{Outcome, Samples};
+use super::usage::Usage;
+
+const KEYS: usize = 40_000;
+/// The most operations in one transaction.
+const BATCH: usize = 128;
+const LARGE_BYTES: usize = 200_000;
+/// The deadline of each request of a flood.
+const DEADLINE: Duration = Duration::from_secs(5);
+const CALM_TIMEOUT: Duration = Duration::from_secs(120);
+const QUIET_INTERVAL: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// What other clients felt of a flood.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Strain {
+    /// `None` if the lease or its stream ended.
+    keep_alive_p99_ms: Option<f64>,
+    /// A write that failed counts with the deadline.
+    writer_p99_ms: f64,
+    /// Answers a second, as a part of those with few requests under way.
+    goodput: f64,
+    /// By how much the servers' term rose.
+    elections: u64,
+}
+
+impl Strain {
+    /// The run in which the quiet writer waited longest.
+    pub(super) fn worst(runs: impl Iterator<Item = Self>) -> Option<Self> {
+        runs.max_by(|a, b| a.writer_p99_ms.total_cmp(&b.writer_p99_ms))
+    }
+}
+
+impl std::fmt::Display for Strain {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let kept = (self.keep_alive_p99_ms).map_or("failed".to_owned(), |it| format!("{it:.0} ms"));
+        write!(
+            f,
+            "p99 of keep-alives {kept}, of a quiet writer {:.0} ms; goodput {:.0} %; {} elections",
+            self.writer_p99_ms,
+            self.goodput * 100.0,
+            self.elections
+        )
+    }
+}
+
+fn put(key: String, bytes: usize) -> pb::PutRequest {
+    pb::PutRequest {
+        key: key.into(),
+        value: vec![b'v'; bytes].into(),
+        ..Default::default()
+    }
+}
+
+fn all_keys() -> pb::RangeRequest {
+    pb::RangeRequest {
+        key: "bench/flood/".into(),
+        range_end: "bench/flood0".into(),
+        ..Default::default()
+    }
+}
+
+fn txn(requests: impl IntoIterator<Item = pb::request_op::Request>) -> pb::TxnRequest {
+    let ops = requests
+        .into_iter()
+        .map(|it| pb::RequestOp { request: Some(it) });
+    pb::TxnRequest {
+        success: ops.collect(),
+        ..Default::default()
+    }
+}
+
+impl Flood {
+    fn method(self) -> &'static str {
+        match self {
+            Self::Large | Self::Small => "etcdserverpb.KV/Put",
+            Self::Txn => "etcdserverpb.KV/Txn",
+            Self::Read => "etcdserverpb.KV/Range",
+        }
+    }
+
+    /// Enough requests under way to keep the servers busy.
+    fn light_count(self) -> usize {
+        match self {
+            Self::Small => 128,
+            Self::Large | Self::Txn | Self::Read => 6,
+        }
+    }
+
+    /// Sends one request. Its answer is not decoded, to leave the processors to the servers.
+    async fn send(self, method: &Method, worker: usize, size: usize) -> Result<(), Refused> {
+        use pb::request_op::Request::{RequestPut, RequestRange};
+        let key = format!("bench/written/{}", worker % 100);
+        match self {
+            Self::Large => method.call(&put(key, LARGE_BYTES)).await,
+            Self::Small => method.call(&put(key, size)).await,
+            Self::Read => method.call(&all_keys()).await,
+            Self::Txn => {
+                let newest = pb::RangeRequest {
+                    limit: 1,
+                    sort_order: pb::range_request::SortOrder::Descend.into(),
+                    sort_target: pb::range_request::SortTarget::Mod.into(),
+                    ..all_keys()
+                };
+                let ops = [RequestRange(newest), RequestPut(put(key, size))];
+                method.call(&txn(ops)).await
+            }
+        }
+    }
+
+    /// Keeps `count` requests under way, on connections of their own. Counts what ends in time.
+    async fn run(
+        self,
+        endpoints: &[String],
+        count: usize,
+        settings: Settings,
+    ) -> anyhow::Result<Samples> {
+        let methods = methods(&connect(endpoints).await?, self.method());
+        let begin = Instant::now() + settings.time / 5;
+        let (end, mut workers) = (begin + settings.time, JoinSet::new());
+        for worker in 0..count {
+            let method = methods[worker % methods.len()]
+                .clone()
+                .with_deadline(DEADLINE);
+            workers.spawn(async move {
+                let mut samples = Samples::default();
+                while Instant::now() < end {
+                    let asked = Instant::now();
+                    match self.send(&method, worker, settings.size).await {
+                        Ok(()) if (begin..end).contains(&Instant::now()) => {
+                            samples.note(asked.elapsed())
+                        }
+                        Ok(()) => {}
+                        Err(refused) => {
+                            samples.refuse(refused);
+                            tokio::time::sleep(RETRY_INTERVAL).await;
+                        }
+                    }
+                }
+                samples
+            });
+        }
+        let mut all = Samples::default();
+        workers
+            .join_all()
+            .await
+            .into_iter()
+            .for_each(|it| all.add(it));
+        Ok(all)
+    }
+}
+
+/// Writes ten times a second until `done`. Returns the durations, and how far the term rose.
+async fn write_quietly(connections: &[Connection], done: &Cell<bool>) -> (Samples, u64) {
+    let (mut samples, mut terms) = (Samples::default(), Vec::new());
+    for method in methods(connections, "etcdserverpb.KV/Put").iter().cycle() {
+        let (method, asked) = (method.clone().with_deadline(DEADLINE), Instant::now());
+        let answer = method
+            .call::<pb::PutResponse>(&put("bench/quiet".into(), 1))
+            .await;
+        samples.note(if answer.is_ok() {
+            asked.elapsed()
+        } else {
+            DEADLINE
+        });
+        terms.extend(answer.ok().and_then(|it| Some(it.header?.raft_term)));
+        if done.get() {
+            break;
+        }
+        tokio::time::sleep_until((asked + QUIET_INTERVAL).into()).await;
+    }
+    let rise = terms.iter().max().zip(terms.iter().min());
+    (samples, rise.map_or(0, |(last, first)| last - first))
+}
+
+/// Waits until the servers have worked off what an earlier flood has left.
+async fn await_calm(connections: &[Connection]) -> anyhow::Result<()> {
+    let end = Instant::now() + CALM_TIMEOUT;
+    for method in methods(connections, "etcdserverpb.KV/Put").iter() {
+        let (method, request) = (
+            method.clone().with_deadline(DEADLINE),
+            put("bench/quiet".into(), 1),
+        );
+        while let Err(refused) = method.call::<()>(&request).await {
+            ensure!(Instant::now() < end, "the servers take no write: {refused}");
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+    Ok(())
+}
+
+/// Runs both bystanders until `ebbed`. On the flood's thread, they would wait for its tasks.
+fn observe(
+    endpoints: &[String],
+    ready: oneshot::Sender<()>,
+    ebbed: oneshot::Receiver<()>,
+) -> anyhow::Result<Strain> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    runtime.block_on(async {
+        let (bystander, connections) = (
+            Bystander::connect(endpoints).await?,
+            connect(endpoints).await?,
+        );
+        let _ = ready.send(());
+        let done = Cell::new(false);
+        let ending = async {
+            let _ = ebbed.await;
+            done.set(true);
+        };
+        let (kept, (mut written, elections), ()) = tokio::join!(
+            bystander.keep_alive(&done),
+            write_quietly(&connections, &done),
+            ending
+        );
+        Ok(Strain {
+            keep_alive_p99_ms: kept.ok().map(|mut it| it.percentile_ms(0.99)),
+            writer_p99_ms: written.percentile_ms(0.99),
+            goodput: 0.0,
+            elections,
+        })
+    })
+}
+
+pub(super) async fn measure(
+    endpoints: &[String],
+    case: Case,
+    flood: Flood,
+    settings: Settings,
+) -> anyhow::Result<Outcome> {
+    let connections = connect(endpoints).await?;
+    await_calm(&connections).await?;
+    let fill = connections[0].method("etcdserverpb.KV/Txn");
+    for first in (0..KEYS).step_by(BATCH) {
+        let keys = (first..KEYS.min(first + BATCH)).map(|it| format!("bench/flood/{it:05}"));
+        let puts = keys.map(|key| pb::request_op::Request::RequestPut(put(key, settings.size)));
+        fill.call::<()>(&txn(puts)).await?;
+    }
+    let measuring = async {
+        let time = settings.time.min(Duration::from_secs(5));
+        let light = flood
+            .run(
+                endpoints,
+                flood.light_count(),
+                Settings { time, ..settings },
+            )
+            .await?;
+        ensure!(
+            !light.is_empty(),
+            "{case}: nothing was answered: {}",
+            light.why()
+        );
+        await_calm(&connections).await?;
+        let (before, (ebbing, ebbed)) = (Usage::of(endpoints).await?, oneshot::channel());
+        let observed = endpoints.to_vec();
+        let (ready, is_ready) = oneshot::channel();
+        let observing = tokio::task::spawn_blocking(move || observe(&observed, ready, ebbed));
+        // If it fails instead, its error is returned below.
+        let _ = is_ready.await;
+        let samples = flood.run(endpoints, case.count, settings).await;
+        drop(ebbing);
+        let strain = observing.await??;
+        let samples = samples?;
+        if samples.is_empty() {
+            bail!("{case}: nothing was answered: {}", samples.why());
+        }
+        let after = Usage::of(endpoints).await?;
+        let mut outcome = Outcome::new(case, samples, settings.time, &before, &after);
+        outcome.strain = Some(Strain {
+            goodput: outcome.per_second * time.as_secs_f64() / light.len() as f64,
+            ..strain
+        });
+        Ok(outcome)
+    };
+    tokio::select! {
+        outcome = measuring => outcome,
+        never = compact_forever(&connections[0]), if flood == Flood::Large => match never {},
+    }
+}
+
+/// Drops the history once a second, or large values would fill the quota.
+async fn compact_forever(connection: &Connection) -> std::convert::Infallible {
+    let [status, compact] = ["Maintenance/Status", "KV/Compact"]
+        .map(|it| connection.method(&format!("etcdserverpb.{it}")));
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let answer = status
+            .call::<pb::StatusResponse>(&pb::StatusRequest {})
+            .await;
+        if let Some(pb::ResponseHeader { revision, .. }) = answer.ok().and_then(|it| it.header) {
+            let request = pb::CompactionRequest {
+                revision,
+                physical: false,
+            };
+            // The next round tries again.
+            let _ = compact.call::<()>(&request).await;
+        }
+    }
+}
