@@ -352,11 +352,14 @@ impl State {
     /// How many others must be able to lead a group before one of its nodes goes down for a while. A
     /// shard keeps most of its replicas: without them many stores take no writes.
     pub(crate) fn others_needed(&self, name: &GroupName) -> usize {
-        let shard = self.find_shard(name);
-        match shard.map_or(1, |(_, shard)| self.replicas_needed(shard)) {
-            ..=2 => 1,
-            replicas => replicas / 2 + 1,
-        }
+        let Ok((id, shard)) = self.find_shard(name) else {
+            return 1;
+        };
+        let replicas = self.replicas_needed(shard);
+        // During a move, the further member raises the number of answers that a poll needs.
+        let members = self.membership_of(id).map_or(0, |it| it.set.members.len());
+        let usual = if replicas <= 2 { 1 } else { replicas / 2 + 1 };
+        usual + members.saturating_sub(replicas).min(1)
     }
 
     /// The shards whose slots a split or a merge is changing.

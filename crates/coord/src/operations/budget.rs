@@ -326,6 +326,19 @@ impl State {
         }
     }
 
+    /// Whether a step's command may take a node down, or has. A shard must not come to rely on that
+    /// node, since the step was admitted for the shards that it had then.
+    pub(crate) fn is_restarting(&self, node: &NodeName) -> bool {
+        self.running_operations().any(|(_, operation)| {
+            operation.steps.under_way().any(|(at, step)| {
+                step.node.as_ref() == Some(node)
+                    && (matches!(step.phase, StepPhase::Ordered { .. })
+                        || self.session_in_doubt(step).is_some())
+                    && may_restart(operation.planned_at(at))
+            })
+        })
+    }
+
     fn service_label(&self, node: &NodeName) -> Option<&String> {
         self.operations
             .known_agents

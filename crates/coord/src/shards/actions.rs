@@ -274,6 +274,7 @@ impl State {
         let can_lead = |replica: &&Replica| {
             let standing = self.standing_for(id, &replica.node);
             self.is_open(&replica.node)
+                && !self.is_restarting(&replica.node)
                 && !self.is_outsider(id, &replica.node)
                 && standing.is_some_and(|(session, withdraws)| {
                     !withdraws && self.unrevoked(session).is_ok()

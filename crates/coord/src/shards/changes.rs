@@ -79,13 +79,17 @@ impl State {
     /// `acks` follows the spec only once the set has its size. On the way it is a majority of the
     /// members, within its old and new value, so that a set that stops halfway survives failures.
     fn next_set(&self, id: GroupId, members: Vec<Member>) -> ReplicaSet {
-        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
+        let shard = &self.shards.shards[&id];
+        let spec = &self.shards.sets[&shard.set].spec;
         let current = self.membership_of(id).map_or(0, |it| it.set.acks);
         let (wanted, size) = (acks_of(spec), spec.replicas as usize);
-        let half = members.len() as u32 / 2;
-        let acks = match members.len().cmp(&size) {
-            Ordering::Less if wanted > current => half.clamp(current, wanted),
-            Ordering::Greater if wanted < current => half.clamp(wanted, current),
+        // The old copy of a move must not raise it: that would last after the copy has left.
+        let staying = (members.iter()).filter(|it| shard.wanted().any(|node| *node == it.node));
+        let acks = match (wanted.cmp(&current), staying.count(), members.len()) {
+            (Ordering::Greater, staying, _) if staying < size => {
+                (staying as u32 / 2).clamp(current, wanted)
+            }
+            (Ordering::Less, _, all) if all > size => (all as u32 / 2).clamp(wanted, current),
             _ => wanted,
         };
         ReplicaSet::new(members, acks)
@@ -102,7 +106,8 @@ impl State {
         let node = &replica.node;
         let copy = self.standing_copy(id, node).filter(|it| it.is_loaded)?;
         let fits = matches!(replica.phase, ReplicaPhase::Loading { .. })
-            && self.leader_of(id) != Some(node);
+            && self.leader_of(id) != Some(node)
+            && !self.is_restarting(node);
         fits.then(|| Member {
             node: node.clone(),
             data: copy.data,
@@ -154,7 +159,9 @@ impl State {
         let others = self.members_except(id, node);
         self.stands_as_member(id, node)
             && others.len() >= spec.replicas as usize
-            && others.iter().all(|it| self.stands(id, it))
+            && others
+                .iter()
+                .all(|it| self.stands(id, it) && !self.is_restarting(&it.node))
             && others.iter().any(|it| self.is_open(&it.node))
     }
 

@@ -638,3 +638,66 @@ fn node_that_returns_with_an_empty_disk_copies_nothing_out_of_turn() {
     let waits = |it: &&ReplicaDirective| matches!(it, ReplicaDirective::Host(it) if it.role == ReplicaRole::Waiting);
     assert_eq!(directives.iter().filter(waits).count(), 8);
 }
+
+#[test]
+fn move_does_not_raise_the_acknowledgements_of_a_set_that_cannot_grow() {
+    let mut stores = Stores::new(&["a"], 1);
+    let spec = ShardSpec {
+        replicas: 2,
+        spread: Some("rack".into()),
+        ..spec()
+    };
+    stores.steer(ShardOrder::Change {
+        set: group("s"),
+        spec,
+    });
+    stores.join("b", Vec::new());
+    stores.run(20);
+    stores.steer(ShardOrder::Drain { node: node("a") });
+    stores.run(80);
+    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    assert!(set.member_on(&node("b")).is_some(), "{set:?}");
+    assert_eq!((set.members.len(), set.acks), (1, 0));
+}
+
+#[test]
+fn move_does_not_rely_on_a_node_whose_restart_is_ordered() {
+    use quorate_types::{
+        OperationLimits, OperationPlan, OperationStage, OperationStep, StepCondition, StepPlace,
+    };
+    for (restarted, members) in [("d", "abc"), ("a", "abcd")] {
+        let mut stores = Stores::new(&["a", "b", "c"], 1);
+        stores.join("d", Vec::new());
+        stores.run(20);
+        done(&stores.world.apply(Command::OfferSteps {
+            session: stores.sessions[restarted],
+            node: node(restarted),
+            labels: BTreeMap::new(),
+            commands: ["restart".to_owned()].into(),
+        }));
+        let step = OperationStep {
+            on: StepPlace::Node(node(restarted)),
+            after: StepCondition::Nothing,
+            run: "restart".into(),
+            arguments: Vec::new(),
+        };
+        let plan = OperationPlan {
+            title: String::new(),
+            stages: vec![OperationStage {
+                name: String::new(),
+                steps: vec![step],
+                is_final: false,
+            }],
+            limits: OperationLimits::default(),
+        };
+        stores
+            .world
+            .apply(Command::StartOperation { plan })
+            .unwrap();
+        stores.steer(ShardOrder::Drain { node: node("c") });
+        stores.run(80);
+        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        let found: BTreeSet<_> = set.members.iter().map(|it| it.node.as_str()).collect();
+        assert_eq!(String::from_iter(found), members);
+    }
+}
