@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_client::api::{AgentView, ApiErrorKind};
 use quorate_client::{
@@ -49,8 +49,6 @@ pub(crate) struct Agent {
     config: watch::Receiver<Arc<Config>>,
     /// What the servers surely know. The lock keeps an older result from overtaking a newer one.
     offered: Mutex<Option<(AgentView, NodeHealth)>>,
-    /// Since when the servers' last offer is out of date.
-    untold: Arc<std::sync::Mutex<Option<Instant>>>,
 }
 
 impl Agent {
@@ -92,9 +90,6 @@ impl Agent {
         {
             return Ok(None);
         }
-        if offered.is_some() {
-            *self.untold.lock().expect("no holder panics") = Some(Instant::now());
-        }
         match (offered.take(), &health) {
             (Some((_, was)), NodeHealth::Failing(why)) if !fails(&was) => {
                 log(&format!("the health command fails: {why:?}"));
@@ -105,7 +100,6 @@ impl Agent {
             _ => {}
         }
         let answer = self.session.offer_agent(&view, &health).await?;
-        self.untold.lock().expect("no holder panics").take();
         *offered =
             (answer.is_health_known || health == NodeHealth::Unchecked).then_some((view, health));
         Ok(Some(FencingToken(answer.revision.0)))
@@ -262,15 +256,8 @@ pub async fn serve(
     let node = NodeName::new(&first.node).expect("`Config::parse` has checked it");
     let mut stop = pin!(stop);
     loop {
-        let untold = Arc::<std::sync::Mutex<Option<Instant>>>::default();
-        let since = Arc::clone(&untold);
         let options = SessionOptions {
             ttl,
-            // If news does not get through, the servers must not rely on the old health.
-            health: Arc::new(move || {
-                let since = since.lock().expect("no holder panics");
-                since.is_none_or(|it| it.elapsed() < ttl / 2)
-            }),
             ..SessionOptions::default()
         };
         let opened = tokio::select! {
@@ -288,7 +275,6 @@ pub async fn serve(
                     session,
                     config: config.clone(),
                     offered: Mutex::default(),
-                    untold,
                 });
                 let exit = async {
                     (&mut stop).await;

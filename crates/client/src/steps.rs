@@ -119,6 +119,21 @@ impl Work {
     }
 }
 
+/// Ties a session's keep-alives to its agent's calls, until this is dropped.
+struct Serving<'a>(&'a Session);
+
+impl Serving<'_> {
+    fn note_orders(&self) {
+        self.0.shared().note_orders(Some(crate::clock::now()));
+    }
+}
+
+impl Drop for Serving<'_> {
+    fn drop(&mut self) {
+        self.0.shared().note_orders(None);
+    }
+}
+
 impl Session {
     /// Offers to carry out steps on a node, and runs `handler` for each that is ordered, until the
     /// session is over. It returns `Ok` once the step is done, or why it failed.
@@ -196,13 +211,15 @@ impl Session {
         };
         // Outlasts the loop's other events: it may take long to find a server that answers.
         let mut taking = pin!(take(Revision::ZERO));
-        let mut work = Work::default();
+        let (mut work, serving) = (Work::default(), Serving(self));
+        serving.note_orders();
         let mut progress = interval(PROGRESS_INTERVAL);
         progress.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 taken = &mut taking => {
                     let taken = taken?;
+                    serving.note_orders();
                     taking.set(take(taken.revision));
                     work.retain(&taken.orders).await;
                     for order in taken.orders {

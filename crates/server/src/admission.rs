@@ -284,9 +284,12 @@ pub(crate) struct WriteCost(Class, Cost);
 impl WriteCost {
     /// `None` for a vital command.
     pub(crate) fn of(command: &Command, state: &State) -> Option<Self> {
-        // Answers to polls, and nodes' health.
+        // Answers to polls, and agents' reports, which their keep-alives depend on.
         if let Command::Shards(ShardCommand::Report { .. })
-        | Command::Operations(OperationCommand::Offer { .. }) = command
+        | Command::ReportStep { .. }
+        | Command::Operations(
+            OperationCommand::Offer { .. } | OperationCommand::EndStep { .. },
+        ) = command
         {
             return None;
         }

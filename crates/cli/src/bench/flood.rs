@@ -143,7 +143,7 @@ impl Flood {
                     let asked = Instant::now();
                     match self.send(&method, worker, settings.size).await {
                         Ok(()) if (begin..end).contains(&Instant::now()) => {
-                            samples.note(asked.elapsed())
+                            samples.note(asked.elapsed());
                         }
                         Ok(()) => {}
                         Err(refused) => {

@@ -5,6 +5,7 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, channel};
 
 use rustix::process::Signal;
 
@@ -127,8 +128,10 @@ fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
     assert_ne!(get(2).code, 0);
 }
 
-/// Passes each new connection on to the chosen one of two addresses.
-fn balance(targets: [String; 2], chosen: Arc<AtomicUsize>) -> String {
+/// Passes each new connection on to the chosen one of two addresses. Returns its own address, and
+/// the connections in their order.
+fn balance(targets: [String; 2], chosen: Arc<AtomicUsize>) -> (String, Receiver<TcpStream>) {
+    let (accepted, connections) = channel();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     std::thread::spawn(move || {
@@ -136,6 +139,7 @@ fn balance(targets: [String; 2], chosen: Arc<AtomicUsize>) -> String {
             let Ok(server) = TcpStream::connect(&targets[chosen.load(Ordering::SeqCst)]) else {
                 continue;
             };
+            let _ = accepted.send(client.try_clone().unwrap());
             let back = (server.try_clone().unwrap(), client.try_clone().unwrap());
             for (mut from, mut to) in [(client, server), back] {
                 std::thread::spawn(move || {
@@ -148,7 +152,7 @@ fn balance(targets: [String; 2], chosen: Arc<AtomicUsize>) -> String {
             }
         }
     });
-    address
+    (address, connections)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -158,7 +162,7 @@ async fn a_client_behind_a_balancer_leaves_a_server_without_a_leader() {
     let served = Cluster::start();
     let targets = [&cut_off, &served].map(|it| it.endpoint(0).replace("http://", ""));
     let chosen = Arc::new(AtomicUsize::new(0));
-    let endpoint = balance(targets, Arc::clone(&chosen));
+    let (endpoint, _) = balance(targets, Arc::clone(&chosen));
     let options = quorate_client::ClientOptions {
         timeout: std::time::Duration::from_secs(30),
         ..Default::default()
@@ -172,4 +176,26 @@ async fn a_client_behind_a_balancer_leaves_a_server_without_a_leader() {
         .create_groups(vec![(name, Default::default())])
         .await
         .unwrap();
+}
+
+#[test]
+fn an_agent_that_cannot_hear_its_orders_counts_as_away() {
+    let cluster = Cluster::start();
+    await_writes(&cluster, 0);
+    let closed = format!("127.0.0.1:{}", free_ports(1)[0]);
+    let chosen = Arc::new(AtomicUsize::new(0));
+    let targets = [cluster.endpoint(0).replace("http://", ""), closed];
+    let (endpoint, connections) = balance(targets, Arc::clone(&chosen));
+    let file = cluster.directory().join("agent.toml");
+    std::fs::write(&file, "node = 'n1'\ncommands = {}\n").unwrap();
+    let mut agent = ask(&endpoint, &["agent", "--ttl", "3s", "--config"]);
+    let _agent = Process::spawn(agent.arg(file).env("XDG_STATE_HOME", cluster.directory()));
+    let is_listed = || cluster.run(&["op", "agents"]).ok().contains("n1");
+    eventually("the agent is there", || is_listed().then_some(()));
+    chosen.store(1, Ordering::SeqCst);
+    // The first one has its session.
+    for calls in connections.try_iter().skip(1) {
+        let _ = calls.shutdown(Shutdown::Both);
+    }
+    eventually("the agent is away", || (!is_listed()).then_some(()));
 }

@@ -230,6 +230,9 @@ fn snapshots_go_where_people_point_and_are_for_their_owner_only() {
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
     names.sort();
-    assert_eq!(names, ["identity", "log", "lost+found", "snapshots"]);
+    assert_eq!(
+        names,
+        ["identity", "log", "lost+found", "origin", "snapshots"]
+    );
     assert!(at("mounted").is_symlink());
 }

@@ -32,6 +32,8 @@ const BURST_MAX: usize = 512;
 const BACKLOG_MAX: usize = 100_000;
 /// After each server has failed this often in a row, the log says why.
 const WARNING_ROUNDS: usize = 8;
+/// While an agent's keep-alives are held back: how often to look whether they may go on.
+const ORDERS_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the driver tries to close a dropped session.
 const ABANDON_MAX: Duration = Duration::from_secs(2);
 
@@ -547,6 +549,11 @@ impl Driver {
             self.healthy = healthy;
         }
         if !healthy {
+            return;
+        }
+        if self.shared.has_missed_orders(self.ttl) {
+            // Soon, because after an outage of the servers its time is short.
+            self.keep_alive_at = now + ORDERS_CHECK_INTERVAL;
             return;
         }
         // The clock is read before sending, so belief can only end too early.

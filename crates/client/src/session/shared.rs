@@ -23,6 +23,8 @@ use crate::lease::{LeaseCore, LeaseEvent};
 
 /// Pause before a call that no server answered is tried again.
 const RETRY: Duration = Duration::from_millis(500);
+/// Long enough for an election of the servers.
+const ORDERS_SILENCE_MIN: Duration = Duration::from_millis(2_500);
 
 /// # Invariants
 /// - `cells` and `valid_until` never allow more than `belief` does: they are written while it is
@@ -46,6 +48,8 @@ pub(crate) struct Shared {
     pub(crate) hosts_replicas: AtomicBool,
     /// How many offers it has made as an agent.
     pub(crate) offers: AtomicU64,
+    /// While it serves as an agent: when it last heard its orders.
+    orders_heard: Mutex<Option<Time>>,
     /// The groups that the session contends for, as far as this side knows.
     standing: Mutex<IndexSet<GroupName, RandomState>>,
     /// Notified after each change of belief.
@@ -120,6 +124,7 @@ impl Shared {
             taken: AtomicU64::new(0),
             hosts_replicas: AtomicBool::new(false),
             offers: AtomicU64::new(0),
+            orders_heard: Mutex::new(None),
             standing: Mutex::default(),
             changed: Notify::new(),
             belief: Mutex::new(belief),
@@ -263,6 +268,24 @@ impl Shared {
         if let Some(events) = self.events.upgrade().filter(|_| !belief.core.is_gone()) {
             self.announce(&events, event);
         }
+    }
+
+    /// Notes when its agent has heard its orders; `None` once it serves no more.
+    pub(crate) fn note_orders(&self, at: Option<Time>) {
+        *self
+            .orders_heard
+            .lock()
+            .expect("no holder of this lock panics") = at;
+    }
+
+    /// Whether its agent may have missed an order, or the end of one. Its calls can fail while its
+    /// stream works, and the servers take a live session for an agent that obeys.
+    pub(super) fn has_missed_orders(&self, ttl: Duration) -> bool {
+        let heard = *self
+            .orders_heard
+            .lock()
+            .expect("no holder of this lock panics");
+        heard.is_some_and(|at| crate::clock::now().since(at) > ORDERS_SILENCE_MIN.max(ttl / 4))
     }
 
     /// Repeats a call until a server decides it, or the session is over.
