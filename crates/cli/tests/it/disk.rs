@@ -1,4 +1,4 @@
-//! A full disk, on a small tmpfs, and a stalled disk, on a frozen file system. Both tests need root
+//! A full disk, on a small tmpfs, and a stalled disk, on a frozen file system. The tests need root
 //! to mount it.
 
 use std::io::{Read as _, Write as _};
@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{Cluster, Process, eventually, quorate, run};
 
 /// A mounted tmpfs, unmounted when dropped.
 struct Small<'a>(&'a Path);
@@ -234,4 +234,40 @@ async fn a_leader_whose_disk_stands_still_hands_over_and_says_so() {
         handed_over < Duration::from_secs(15),
         "handed over {handed_over:?} after its disk stood still"
     );
+}
+
+#[test]
+fn a_server_that_lags_does_not_tell_an_agent_that_it_has_no_orders() {
+    let mut cluster = Cluster::prepare();
+    let [place, image, file] =
+        ["frozen", "image", "agent.toml"].map(|it| cluster.directory().join(it));
+    let Some(disk) = Freezable::mount(&image, &place) else {
+        eprintln!("SKIPPED: freezing a file system needs root, loop devices and mkfs.ext4");
+        return;
+    };
+    cluster.place(0, &place.join("s1"));
+    (0..3).for_each(|at| cluster.start_server(at));
+    std::fs::write(&file, "node = 'n1'\ncommands = {}\n").unwrap();
+    let mut agent = quorate();
+    agent.args([
+        "--endpoints",
+        &cluster.endpoint(0),
+        "agent",
+        "--ttl",
+        "3s",
+        "--config",
+    ]);
+    let _agent = Process::spawn(agent.arg(file).env("XDG_STATE_HOME", cluster.directory()));
+    let others = cluster.endpoints()[1..].join(",");
+    let ask = |arguments: &[&str]| run(quorate().args(["--endpoints", &others]).args(arguments));
+    eventually("the agent is there", || {
+        ask(&["op", "agents"]).out.contains("n1").then_some(())
+    });
+    assert!(disk.freeze(), "it froze before");
+    // Once its window of appends is full, the leader sends it no more.
+    eventually("the agent is away", || {
+        ask(&["bench", "--time", "200ms", "--size", "10000", "put@1"]);
+        let agents = ask(&["op", "agents"]);
+        (agents.code == 0 && !agents.out.contains("n1")).then_some(())
+    });
 }

@@ -285,7 +285,7 @@ impl Shared {
             .orders_heard
             .lock()
             .expect("no holder of this lock panics");
-        heard.is_some_and(|at| crate::clock::now().since(at) > ORDERS_SILENCE_MIN.max(ttl / 4))
+        heard.is_some_and(|at| clock::now().since(at) > ORDERS_SILENCE_MIN.max(ttl / 4))
     }
 
     /// Repeats a call until a server decides it, or the session is over.

@@ -89,7 +89,10 @@ impl State {
             (Ordering::Greater, staying, _) if staying < size => {
                 (staying as u32 / 2).clamp(current, wanted)
             }
-            (Ordering::Less, _, all) if all > size => (all as u32 / 2).clamp(wanted, current),
+            (Ordering::Less, _, all) if all > size => {
+                let live = members.iter().filter(|it| self.stands(id, it)).count();
+                ((all / 2).min(live.saturating_sub(1)) as u32).clamp(wanted, current)
+            }
             _ => wanted,
         };
         ReplicaSet::new(members, acks)

@@ -347,20 +347,16 @@ impl ApiState {
         let session = request.session;
         let is_live =
             |it: &Version| (it.state.session(session.id)).is_some_and(|it| it.key == session);
-        let mut version = self
-            .after(caller, session, request.known, State::ordered_at)
-            .await?;
-        // A server that is cut off must not keep an agent from its orders.
-        self.await_leader(caller).await?;
-        let state = &version.state;
-        let has_news =
-            state.ordered_at() > request.known && !state.orders_for(session.id).is_empty();
-        if has_news || !is_live(&version) {
-            // A lagging server may not know the session yet, or list an order that is void.
-            version = self.version_at(Freshness::default()).await?;
-            let allowed = version.state.allow_session(&caller.principal, session);
-            allowed.map_err(|denied| refusal::of_rejection(&denied))?;
-        }
+        // An agent relies on "no news" too, so a server that lags or is cut off must not say it.
+        let is_current = async {
+            self.await_leader(caller).await?;
+            self.version_at(Freshness::default()).await
+        };
+        let news = self.after(caller, session, request.known, State::ordered_at);
+        let (waited, current) = tokio::try_join!(news, is_current)?;
+        let version = std::cmp::max_by_key(waited, current, |it| it.applied);
+        let allowed = version.state.allow_session(&caller.principal, session);
+        allowed.map_err(|denied| refusal::of_rejection(&denied))?;
         let unknown = Rejection::UnknownSession {
             session: session.id,
         };

@@ -2772,7 +2772,6 @@ pub struct OfferAgentRequest {
     pub agent: ::core::option::Option<AgentView>,
     #[prost(message, optional, tag = "4")]
     pub health: ::core::option::Option<NodeHealth>,
-    /// Rises with each offer of the session. One that arrives after a higher one does nothing.
     #[prost(uint64, tag = "5")]
     pub seq: u64,
 }
