@@ -1,5 +1,6 @@
 //! `demo store --soak`: random orders, each hit by a fault while it is under way.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -57,8 +58,19 @@ pub(super) async fn play(
             }
             try_order(stage, ShardOrder::Fill { node: target }).await?;
         }
-        let (what, nodes) = (format!("{order}; {fault}"), stage.nodes.len());
-        let is_whole = |it: &ShardList| it.hosts.iter().filter(|it| !it.is_away).count() == nodes;
+        let what = format!("{order}; {fault}");
+        // By name: a node that is gone for good has its session, and then its replicas, for a
+        // while.
+        let nodes: BTreeSet<_> = stage.nodes.keys().cloned().collect();
+        let is_whole = |it: &ShardList| {
+            let present = it.hosts.iter().filter(|it| !it.is_away);
+            let mut replicas = it.shards.iter().flat_map(|it| &it.replicas);
+            present
+                .map(|it| it.node.to_string())
+                .collect::<BTreeSet<_>>()
+                == nodes
+                && replicas.all(|it| nodes.contains(it.node.as_str()))
+        };
         list = stage.settle(&what, is_whole).await?;
         writers.say(&what);
     }
