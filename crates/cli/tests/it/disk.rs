@@ -82,7 +82,7 @@ fn a_full_disk_stops_that_server_with_a_hint_and_loses_nothing() {
     cluster.start_server(0);
     let endpoint = cluster.endpoint(0);
     let list = || {
-        crate::harness::run(crate::harness::quorate().args([
+        run(quorate().args([
             "--endpoints",
             &endpoint,
             "--timeout",
