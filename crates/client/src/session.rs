@@ -86,6 +86,7 @@ pub struct Session {
     shared: Arc<Shared>,
     work: mpsc::UnboundedSender<Work>,
     close_timeout: Duration,
+    pub(crate) is_node: bool,
 }
 
 /// The events of one session, in order. If they pile up, the session counts as unhealthy.
@@ -154,6 +155,7 @@ impl Client {
             work.downgrade(),
             events_tx.downgrade(),
         ));
+        let is_node = options.node.is_some();
         let driver = Driver::new(
             self.clone(),
             options,
@@ -172,6 +174,7 @@ impl Client {
             shared: shared.clone(),
             work,
             close_timeout: self.options().timeout,
+            is_node,
         };
         Ok((session, SessionEvents { events, shared }))
     }

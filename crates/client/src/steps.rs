@@ -119,7 +119,17 @@ impl Work {
     }
 }
 
-/// Ties a session's keep-alives to its agent's calls, until this is dropped.
+/// The budget may not allow an old order any more. The next try checks it again.
+fn refuse_late(order: &AgentOrder) -> StepReport {
+    let why = "the order reached its node too late, and was not run".to_owned();
+    // The next try would not know of the interruption.
+    match order.is_interrupted {
+        true => StepOutcome::NeedsOperator(why).into(),
+        false => StepOutcome::Failed(why).into(),
+    }
+}
+
+/// Tracks when an agent last heard its orders, until this is dropped.
 struct Serving<'a>(&'a Session);
 
 impl Serving<'_> {
@@ -219,6 +229,7 @@ impl Session {
             tokio::select! {
                 taken = &mut taking => {
                     let taken = taken?;
+                    let is_late = self.is_node && self.shared().has_missed_orders(self.ttl());
                     serving.note_orders();
                     taking.set(take(taken.revision));
                     work.retain(&taken.orders).await;
@@ -226,7 +237,10 @@ impl Session {
                         let key = key_of(&order.order);
                         if !work.running.contains_key(&key) && !work.ended.contains(&key) {
                             let (sender, said) = watch::channel(String::new());
-                            let task = work.tasks.spawn(handler(order, StepProgress(sender)));
+                            let task = match is_late {
+                                true => work.tasks.spawn(std::future::ready(refuse_late(&order))),
+                                false => work.tasks.spawn(handler(order, StepProgress(sender))),
+                            };
                             work.running.insert(key, Running { task, said });
                         }
                     }

@@ -551,7 +551,8 @@ impl Driver {
         if !healthy {
             return;
         }
-        if self.shared.has_missed_orders(self.ttl) {
+        // A node's tenures must not end because its steps are slow. It refuses late orders instead.
+        if self.options.node.is_none() && self.shared.has_missed_orders(self.ttl / 4) {
             // Soon, because after an outage of the servers its time is short.
             self.keep_alive_at = now + ORDERS_CHECK_INTERVAL;
             return;

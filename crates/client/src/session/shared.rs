@@ -278,14 +278,14 @@ impl Shared {
             .expect("no holder of this lock panics") = at;
     }
 
-    /// Whether its agent may have missed an order, or the end of one. Its calls can fail while its
+    /// Whether its agent has not heard its orders for `limit`. Its calls can fail while its
     /// stream works, and the servers take a live session for an agent that obeys.
-    pub(super) fn has_missed_orders(&self, ttl: Duration) -> bool {
+    pub(crate) fn has_missed_orders(&self, limit: Duration) -> bool {
         let heard = *self
             .orders_heard
             .lock()
             .expect("no holder of this lock panics");
-        heard.is_some_and(|at| clock::now().since(at) > ORDERS_SILENCE_MIN.max(ttl / 4))
+        heard.is_some_and(|at| clock::now().since(at) > ORDERS_SILENCE_MIN.max(limit))
     }
 
     /// Repeats a call until a server decides it, or the session is over.
