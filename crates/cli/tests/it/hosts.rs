@@ -199,3 +199,41 @@ fn an_agent_that_cannot_hear_its_orders_counts_as_away() {
     }
     eventually("the agent is away", || (!is_listed()).then_some(()));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_is_late_for_its_orders_keeps_its_session_and_refuses_them() {
+    use quorate_client::{NodeHealth, NodeName, NodeSpec, SessionOptions, StepOutcome};
+    let cluster = Cluster::start();
+    let (node, ttl) = (
+        NodeName::new("n1").unwrap(),
+        std::time::Duration::from_secs(3),
+    );
+    let options = SessionOptions {
+        ttl,
+        node: Some(NodeSpec::new(node.clone())),
+        ..Default::default()
+    };
+    let (session, _events) = cluster.client().open_session(options).await.unwrap();
+    let agent = quorate_client::api::AgentView {
+        node,
+        labels: Default::default(),
+        commands: ["work".to_owned()].into(),
+    };
+    session
+        .offer_agent(&agent, &NodeHealth::Unchecked)
+        .await
+        .unwrap();
+    let mut serving = Box::pin(session.serve_orders(async |_, _| StepOutcome::Done.into()));
+    assert!(futures_util::FutureExt::now_or_never(&mut serving).is_none());
+    cluster
+        .run(&["op", "run", "rolling", "--tries", "1", "work"])
+        .ok();
+    // The silence itself is what is tested.
+    tokio::time::sleep(2 * ttl).await;
+    let mut watch = cluster.quorate(&["op", "watch", "1"]);
+    let watched = tokio::select! {
+        ended = serving => panic!("the session is over: {ended:?}"),
+        watched = tokio::task::spawn_blocking(move || run(&mut watch)) => watched.unwrap(),
+    };
+    assert!(watched.out.contains("too late"), "{watched:?}");
+}
