@@ -356,10 +356,13 @@ impl State {
             return 1;
         };
         let replicas = self.replicas_needed(shard);
+        let set = self.membership_of(id).map(|it| &it.set);
+        let (members, acks) = set.map_or((0, 0), |it| (it.members.len(), it.acks as usize));
+        let most = if replicas <= 2 { 1 } else { replicas / 2 + 1 };
+        // If each write needs all replicas, one may still go, or none could ever be restarted.
+        let writers = (acks + 1).min(replicas - 1);
         // During a move, the further member raises the number of answers that a poll needs.
-        let members = self.membership_of(id).map_or(0, |it| it.set.members.len());
-        let usual = if replicas <= 2 { 1 } else { replicas / 2 + 1 };
-        usual + members.saturating_sub(replicas).min(1)
+        writers.max(most + members.saturating_sub(replicas).min(1))
     }
 
     /// The shards whose slots a split or a merge is changing.

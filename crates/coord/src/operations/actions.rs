@@ -331,7 +331,9 @@ impl State {
     fn is_back(&self, operation: &Operation, at: usize) -> bool {
         let step = &operation.steps[at];
         let is_up = |node| {
-            (self.session_of(node).is_some() || !step.returns) && self.outage_of(node).is_none()
+            (self.session_of(node).is_some() || !step.returns)
+                && self.outage_of(node).is_none()
+                && !self.is_opening_copies(node)
         };
         // A step on a leader does not wait for a node that is known to be down: the budget counts
         // it.

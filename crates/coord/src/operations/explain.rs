@@ -58,6 +58,13 @@ impl State {
         let outage = step.node.as_ref().and_then(|it| self.outage_of(it));
         match outage {
             Some(outage) => format!("its node is to come back: {outage}"),
+            None if step
+                .node
+                .as_ref()
+                .is_some_and(|it| self.is_opening_copies(it)) =>
+            {
+                "its node is to come back: it has not opened all its replicas".into()
+            }
             None if self.session_in_doubt(step).is_some() => {
                 "its node is to come back: its session has not been heard since the step".into()
             }

@@ -237,6 +237,19 @@ impl State {
         both.is_some_and(|(session, membership)| session.key.created > membership.confirmed)
     }
 
+    /// Whether a node has a session, but has yet to open a copy that it hosts.
+    pub(crate) fn is_opening_copies(&self, node: &NodeName) -> bool {
+        let session = self.node(node).and_then(|it| it.session);
+        let mut memberships = self.shards.replica_sets.memberships.iter();
+        session.is_some()
+            && self.shards.index.has_replicas(node)
+            && memberships.any(|(id, membership)| {
+                let replica = self.shards.shards[id].replica_on(node);
+                replica.is_some_and(|it| it.phase == ReplicaPhase::Hosted)
+                    && membership.standing.get(node).map(|it| it.session) != session
+            })
+    }
+
     /// Whether a node may answer a group's poll for this copy.
     pub(crate) fn may_answer_for(&self, id: GroupId, node: &NodeName, data: DataId) -> bool {
         let copy = self.standing_copy(id, node);

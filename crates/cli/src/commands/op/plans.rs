@@ -265,8 +265,11 @@ pub(crate) async fn compact(
         let leader = found.group.state.node.clone();
         let mut nodes: Vec<_> = found.contenders.into_iter().map(|it| it.node).collect();
         let replicas = shard.into_iter().flat_map(|it| it.replicas);
-        let away =
-            replicas.filter(|it| it.status == ReplicaStatus::Away && known.contains(&it.node));
+        // A node that has restarted counts as loading until it has opened its copy.
+        let away = replicas.filter(|it| {
+            matches!(it.status, ReplicaStatus::Away | ReplicaStatus::Loading)
+                && known.contains(&it.node)
+        });
         nodes.extend(away.map(|it| it.node));
         nodes.sort_by_key(|node| (Some(node) == leader.as_ref(), node.clone()));
         nodes.dedup();

@@ -701,3 +701,41 @@ fn move_does_not_rely_on_a_node_whose_restart_is_ordered() {
         assert_eq!(String::from_iter(found), members);
     }
 }
+
+#[test]
+fn operation_leaves_a_set_the_copies_that_a_write_needs() {
+    for (answers, needed) in [(3, 3), (2, 4), (1, 4)] {
+        let mut stores = Stores::new(&["a", "b", "c", "d", "e"], 1);
+        let mut spec = stores
+            .world
+            .state
+            .shard_sets()
+            .next()
+            .unwrap()
+            .1
+            .spec
+            .clone();
+        spec.group.policy = ElectionPolicy::Freshest {
+            answers_min: Some(answers),
+        };
+        stores.steer(ShardOrder::Change {
+            set: group("s"),
+            spec,
+        });
+        stores.run(20);
+        assert_eq!(stores.world.state.others_needed(&group(LOWER)), needed);
+    }
+}
+
+#[test]
+fn restarted_node_is_opening_until_it_has_stood_with_each_copy() {
+    let mut stores = Stores::new(&["a", "b", "c"], 2);
+    let old = stores.sessions["c"];
+    stores.world.expire(&[old]);
+    stores.join("c", Vec::new());
+    for shard in [LOWER, UPPER] {
+        assert!(stores.world.state.is_opening_copies(&node("c")));
+        stores.stand(stores.sessions["c"], shard, old.id.0);
+    }
+    assert!(!stores.world.state.is_opening_copies(&node("c")));
+}
