@@ -106,13 +106,29 @@ fn watch_change(draft: &mut Draft<ShardAction>, state: &State, id: GroupId) -> b
 fn next_steps(state: &State, id: GroupId) -> Vec<SetStep> {
     let shard = &state.shards.shards[&id];
     let replicas = in_retiring_order(state, shard);
-    let surplus = replicas.iter().filter(|it| !it.is_wanted());
+    let surplus =
+        (replicas.iter()).filter(|it| !it.is_wanted() && !holds_zone(state, id, &it.node));
     let loading = replicas.iter().filter(|it| !it.has_data());
     let removals = surplus.map(|it| SetStep::Remove(it.node.clone()));
     let additions = loading.map(|it| SetStep::Add(it.node.clone()));
     let merge = shard.merges_into.clone().map(SetStep::Give);
     let steps = removals.chain(additions).chain([SetStep::Acks]);
     steps.chain(merge).collect()
+}
+
+/// Whether a live member is the last one in its zone, while another zone has one too many. That one
+/// has to go first, even if it must hand over for that.
+fn holds_zone(state: &State, id: GroupId, node: &NodeName) -> bool {
+    let shard = &state.shards.shards[&id];
+    let spread = state.shards.sets[&shard.set].spec.spread.as_ref();
+    let Some((label, membership)) = spread.zip(state.membership_of(id)) else {
+        return false;
+    };
+    let zone = |node: &NodeName| state.shards.hosts.get(node)?.labels.get(label);
+    let members = || membership.set.members.iter().map(|it| &it.node);
+    let is_doubled = |node| members().filter(|it| zone(it) == zone(node)).count() > 1;
+    let mut leaving = members().filter(|it| shard.wanted().all(|wanted| wanted != *it));
+    state.stands_as_member(id, node) && !is_doubled(node) && leaving.any(is_doubled)
 }
 
 /// Moves the leadership from a surplus replica to the member that leads least.

@@ -43,7 +43,9 @@ impl Stores {
     }
 
     fn join(&mut self, name: &'static str, stored: Vec<ShardKey>) {
-        let session = self.world.open(name);
+        let mut spec = node_spec(name);
+        spec.labels.insert("zone".to_owned(), name[..1].to_owned());
+        let session = self.world.open_spec(spec);
         self.host(name, session, stored);
     }
 
@@ -738,4 +740,34 @@ fn restarted_node_is_opening_until_it_has_stood_with_each_copy() {
         stores.stand(stores.sessions["c"], shard, old.id.0);
     }
     assert!(!stores.world.state.is_opening_copies(&node("c")));
+}
+
+#[test]
+fn set_keeps_all_its_zones_while_all_its_replicas_move() {
+    let mut stores = Stores::new(&["a1", "b1", "c1"], 1);
+    let spec = ShardSpec {
+        replicas: 3,
+        ..spec()
+    };
+    stores.steer(ShardOrder::Change {
+        set: group("s"),
+        spec,
+    });
+    ["a2", "b2", "c2"]
+        .into_iter()
+        .for_each(|it| stores.join(it, Vec::new()));
+    stores.run(8);
+    for name in ["a1", "b1", "c1"] {
+        stores.steer(ShardOrder::Drain { node: node(name) });
+    }
+    let mut members = Vec::new();
+    for _ in 0..200 {
+        stores.run(1);
+        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        members = set.members.iter().map(|it| it.node.to_string()).collect();
+        let zones: BTreeSet<_> = members.iter().map(|it| &it[..1]).collect();
+        assert_eq!(zones.len(), 3, "{members:?}");
+    }
+    members.sort();
+    assert_eq!(members, ["a2", "b2", "c2"]);
 }
