@@ -281,7 +281,10 @@ fn strands<'a>(
         !disrupted.contains(name)
             && !known.is_some_and(|it| matches!(it.health, NodeHealth::Failing(_)))
     };
-    state.groups_contended(session).find_map(|group| {
+    let mut groups = state
+        .groups_contended(session)
+        .chain(state.unopened_shards(node));
+    groups.find_map(|group| {
         // Without a handover, the only copy of something may be restarted in place.
         let shard = state.shard(&group.key.name);
         if !needs_others && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
@@ -290,9 +293,9 @@ fn strands<'a>(
         let needed = state.others_needed(&group.key.name);
         let able = group.contenders.iter().filter(|(id, it)| {
             **id != session
-                && state
-                    .admit(group, **id, it)
-                    .is_ok_and(|other| is_up(&other.spec.name))
+                && state.admit(group, **id, it).is_ok_and(|other| {
+                    is_up(&other.spec.name) && !state.is_outsider(group.id, &other.spec.name)
+                })
         });
         let able = able.take(needed).count();
         (able < needed).then_some(Obstacle::Strands {

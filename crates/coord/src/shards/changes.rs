@@ -110,7 +110,8 @@ impl State {
         let copy = self.standing_copy(id, node).filter(|it| it.is_loaded)?;
         let fits = matches!(replica.phase, ReplicaPhase::Loading { .. })
             && self.leader_of(id) != Some(node)
-            && !self.is_restarting(node);
+            // A step that has wiped a member may wait for its repair.
+            && (!self.is_restarting(node) || self.membership_of(id)?.set.member_on(node).is_some());
         fits.then(|| Member {
             node: node.clone(),
             data: copy.data,

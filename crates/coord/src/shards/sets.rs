@@ -237,17 +237,27 @@ impl State {
         both.is_some_and(|(session, membership)| session.key.created > membership.confirmed)
     }
 
-    /// Whether a node has a session, but has yet to open a copy that it hosts.
-    pub(crate) fn is_opening_copies(&self, node: &NodeName) -> bool {
+    /// The shards whose copies a node with a session hosts, but has yet to open.
+    pub(crate) fn unopened_shards<'a>(
+        &'a self,
+        node: &NodeName,
+    ) -> impl Iterator<Item = &'a Group> {
         let session = self.node(node).and_then(|it| it.session);
-        let mut memberships = self.shards.replica_sets.memberships.iter();
-        session.is_some()
-            && self.shards.index.has_replicas(node)
-            && memberships.any(|(id, membership)| {
-                let replica = self.shards.shards[id].replica_on(node);
+        let may_have = session.is_some() && self.shards.index.has_replicas(node);
+        let memberships = may_have.then_some(&self.shards.replica_sets.memberships);
+        let unopened = memberships
+            .into_iter()
+            .flatten()
+            .filter(move |(id, membership)| {
+                let replica = self.shards.shards[*id].replica_on(node);
                 replica.is_some_and(|it| it.phase == ReplicaPhase::Hosted)
                     && membership.standing.get(node).map(|it| it.session) != session
-            })
+            });
+        unopened.map(|(id, _)| self.by_id(*id))
+    }
+
+    pub(crate) fn is_opening_copies(&self, node: &NodeName) -> bool {
+        self.unopened_shards(node).next().is_some()
     }
 
     /// Whether a node may answer a group's poll for this copy.
