@@ -23,7 +23,7 @@ use self::queue::{Cost, FairQueue, Flow, Ticket};
 use crate::metrics::Metrics;
 use crate::peer::Peers;
 
-/// The longest wait. A call with a deadline waits half of that at most, so that it can still finish.
+/// The longest wait. A call waits at most half of its deadline, so that it can still finish.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// A wait of this length counts as overload, until none was as long for [`CALM_TIME`].
 const WAIT_LONG: Duration = Duration::from_millis(200);
@@ -250,7 +250,7 @@ impl Admission {
             .then(|| format!("{} wait for their turn{heaviest}", classes.join(" and ")))
     }
 
-    /// Fits the windows to the distance between the servers, and logs overload, until it is dropped.
+    /// Fits the windows to the distance between the servers, and logs overload. Runs until dropped.
     pub(crate) async fn follow_forever(self: Arc<Self>, peers: Arc<Peers>) {
         let mut was_overloaded = false;
         loop {
