@@ -122,7 +122,7 @@ impl Work {
 /// The budget may not allow an old order any more. The next try checks it again.
 fn refuse_late(order: &AgentOrder) -> StepReport {
     let why = "the order reached its node too late, and was not run".to_owned();
-    // The next try would not know of the interruption.
+    // After `Failed`, the retry would not know that an earlier attempt was interrupted.
     match order.is_interrupted {
         true => StepOutcome::NeedsOperator(why).into(),
         false => StepOutcome::Failed(why).into(),

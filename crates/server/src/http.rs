@@ -216,38 +216,23 @@ async fn serve(
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
     let address = stream.peer_addr().ok();
+    let service = |principal| Service {
+        principal,
+        address,
+        routes,
+    };
     match tls {
         Some(tls) => {
             let stream = timeout(FIRST_BYTE_TIMEOUT, tls.accept(stream)).await??;
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(
-                stream,
-                place,
-                Service {
-                    principal,
-                    address,
-                    routes,
-                },
-                watcher,
-            )
-            .await
+            serve_http(stream, place, service(principal), watcher).await
         }
         None => {
             if timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut [0])).await?? == 0 {
                 return Ok(());
             }
             let principal = crate::tls::anonymous();
-            serve_http(
-                stream,
-                place,
-                Service {
-                    principal,
-                    address,
-                    routes,
-                },
-                watcher,
-            )
-            .await
+            serve_http(stream, place, service(principal), watcher).await
         }
     }
 }

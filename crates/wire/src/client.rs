@@ -27,8 +27,8 @@ use crate::convert::{bad_answer, error_of};
 use crate::proto;
 use crate::proto::quorate_client::QuorateClient;
 
-/// The most that HTTP/2 allows. Each stream has its own window, so with less, a few watches that
-/// nobody reads would stop all other calls.
+/// The connection's flow-control window, at HTTP/2's maximum. Unread streams use it up, so with a
+/// small one, a few unread watches would block all other calls.
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
 /// PEM contents for TLS. For keys on curve P-521, the program must install a default provider of

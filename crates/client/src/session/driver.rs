@@ -553,7 +553,7 @@ impl Driver {
         }
         // A node's tenures must not end because its steps are slow. It refuses late orders instead.
         if self.options.node.is_none() && self.shared.has_missed_orders(self.ttl / 4) {
-            // Soon, because after an outage of the servers its time is short.
+            // Check again soon: after an outage of the servers, little of the TTL is left.
             self.keep_alive_at = now + ORDERS_CHECK_INTERVAL;
             return;
         }

@@ -23,7 +23,7 @@ use crate::lease::{LeaseCore, LeaseEvent};
 
 /// Pause before a call that no server answered is tried again.
 const RETRY: Duration = Duration::from_millis(500);
-/// Long enough for an election of the servers.
+/// Least time without orders before an agent counts as cut off: longer than an election.
 const ORDERS_SILENCE_MIN: Duration = Duration::from_millis(2_500);
 
 /// # Invariants

@@ -120,7 +120,7 @@ impl State {
         };
         let known = self.operations.known_agents.get(node);
         if before.is_some() && known.is_some_and(|it| it.offer_seq > seq) {
-            // It was held up on its way, and the agent has told newer health since.
+            // A delayed offer: a newer one from this session was applied already.
             return Self::done();
         }
         if before != Some(&agent)

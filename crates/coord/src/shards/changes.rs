@@ -83,7 +83,7 @@ impl State {
         let spec = &self.shards.sets[&shard.set].spec;
         let current = self.membership_of(id).map_or(0, |it| it.set.acks);
         let (wanted, size) = (acks_of(spec), spec.replicas as usize);
-        // The old copy of a move must not raise it: that would last after the copy has left.
+        // Count only members that stay, or a move's outgoing copy would raise `acks` for good.
         let staying = (members.iter()).filter(|it| shard.wanted().any(|node| *node == it.node));
         let acks = match (wanted.cmp(&current), staying.count(), members.len()) {
             (Ordering::Greater, staying, _) if staying < size => {

@@ -38,7 +38,7 @@ impl Process {
         [self.incarnation.to_le_bytes(), self.origin.to_le_bytes()].concat()
     }
 
-    /// Reads it from the start of a frame, and returns the rest too.
+    /// Decodes a `Process` from the start of a frame. Also returns the remaining bytes.
     pub(super) fn read(frame: &[u8]) -> Result<(Self, &[u8]), RefusedPeer> {
         let read = || {
             let (incarnation, rest) = frame.split_first_chunk()?;
@@ -248,7 +248,7 @@ impl Introduction {
         frame
     }
 
-    /// Their logs would look alike, and they would serve different data.
+    /// Refuses a peer restored from another snapshot: its log would match ours, but not its data.
     pub(super) fn check_origin(&self, theirs: Process) -> Result<(), RefusedPeer> {
         let origins = [theirs.origin, self.process.origin];
         match origins.contains(&0) || origins[0] == origins[1] {

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, watch};
 use crate::publish::recent::Recent;
 use crate::threads::inbox::Inbox;
 
-/// How long to wait for an answer from the peer's address before another process is believed.
+/// Timeout of the clone check. If the peer's address stays silent, the new process is accepted.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Path {
