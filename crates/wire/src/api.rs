@@ -68,10 +68,10 @@ pub use stream::{NodeDown, NodeUp, RequestDone, WatchGroups, WatchItem};
 
 /// The contract version that this build speaks as a client.
 pub const CONTRACT: quorate_types::ContractVersion = quorate_types::ContractVersion(1);
-/// Largest message in bytes, in both directions, except for messages to nodes.
+/// Largest request in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Largest message to a node. The full state of a session takes about 100 bytes for each tenure,
-/// and it may have a million.
+/// Largest message from a server. The full state of a session takes about 100 bytes for each
+/// tenure, and it may have a million.
 pub const NODE_DOWN_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Largest page of groups.
 pub const PAGE_MAX: u32 = 1_000;

@@ -141,7 +141,7 @@ impl ApiClient {
             channel,
             token: None,
             inner: inner
-                .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                .max_decoding_message_size(NODE_DOWN_BYTES_MAX)
                 .max_encoding_message_size(MESSAGE_BYTES_MAX),
         }
     }
@@ -228,8 +228,7 @@ impl ApiClient {
         &self,
         up: impl Stream<Item = NodeUp> + Send + 'static,
     ) -> Result<ApiStream<SessionDown>, ApiError> {
-        let inner = self.inner.clone();
-        let mut inner = inner.max_decoding_message_size(NODE_DOWN_BYTES_MAX);
+        let mut inner = self.inner.clone();
         let answer = inner.node(self.signed(up.map(proto::NodeUp::from))).await;
         let down = answer.map_err(|status| error_of(&status))?.into_inner();
         Ok(Box::pin(down.map(decode)))

@@ -149,6 +149,9 @@ impl State {
             });
         closed.unwrap_or_else(|| match self.by_id(id).pending {
             Some(_) => "a handover is over; see `quorate why`".to_owned(),
+            None if self.by_id(id).calm_until > self.cluster_time => {
+                "the pause after the last election or handover is over".to_owned()
+            }
             None => "enough others can lead".to_owned(),
         })
     }

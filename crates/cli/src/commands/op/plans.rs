@@ -170,6 +170,14 @@ pub(super) async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Resu
             "`quorate op agents --all` lists the labels",
         ));
     }
+    if let Some((label, _)) = &plan.limits.per_label {
+        let unlabelled = (used.values()).filter(|it| !it.view.labels.contains_key(label));
+        warn(
+            unlabelled.map(|it| &it.view.node),
+            &format!("without the label `{label}`, and counted as one value of it"),
+            "add it to their agents' files",
+        );
+    }
     let down = used.values().filter(|it| it.unavailable.is_some());
     warn(
         down.map(|it| &it.view.node),
