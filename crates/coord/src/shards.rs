@@ -356,13 +356,17 @@ impl State {
             return 1;
         };
         let replicas = self.replicas_needed(shard);
-        let set = self.membership_of(id).map(|it| &it.set);
-        let (members, acks) = set.map_or((0, 0), |it| (it.members.len(), it.acks as usize));
-        let most = if replicas <= 2 { 1 } else { replicas / 2 + 1 };
-        // If each write needs all replicas, one may still go, or none could ever be restarted.
-        let writers = (acks + 1).min(replicas - 1);
-        // During a move, the further member raises the number of answers that a poll needs.
-        writers.max(most + members.saturating_sub(replicas).min(1))
+        // Enough for a write and for a poll. If that is all, one may still go, or none could ever
+        // be restarted.
+        let needed = |size: usize, acks: usize| {
+            let quorum = (acks + 1).max(size.saturating_sub(acks));
+            quorum.min(size - 1).max(1)
+        };
+        let sets = self.membership_of(id).into_iter().flat_map(|it| it.sets());
+        let needs = sets.map(|it| needed(replicas.max(it.members.len()), it.acks as usize));
+        needs
+            .max()
+            .unwrap_or_else(|| needed(replicas, replicas / 2))
     }
 
     /// The shards whose slots a split or a merge is changing.

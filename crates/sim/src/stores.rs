@@ -9,6 +9,7 @@ mod backbone;
 mod checker;
 mod log;
 mod node;
+mod operations;
 mod operator;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use quorate_types::GroupName;
 use self::backbone::Backbone;
 use self::checker::Checker;
 use self::node::{Message, Node};
+use self::operations::Agent;
 use crate::checkers::{Verdict, Violation};
 
 /// How long faults and orders last, in milliseconds.
@@ -32,7 +34,7 @@ const TTL_MS: u64 = 600;
 pub type Counts = BTreeMap<&'static str, u64>;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 9] = [
+pub const EXPECTED: [&str; 12] = [
     "writes acknowledged",
     "writes found at later leaders",
     "copies deleted",
@@ -42,6 +44,9 @@ pub const EXPECTED: [&str; 9] = [
     "shards split",
     "shards merged",
     "restores",
+    "nodes restarted by steps",
+    "disks wiped by steps",
+    "steps on nodes that are down",
 ];
 
 #[derive(Debug)]
@@ -53,6 +58,7 @@ enum Event {
     NodeTick(usize),
     BackboneTick,
     OperatorTick,
+    AgentsTick,
 }
 
 struct World {
@@ -62,10 +68,13 @@ struct World {
     queued: u64,
     backbone: Backbone,
     nodes: Vec<Node>,
+    /// One for each node, or none in a world without operations.
+    agents: Vec<Agent>,
     checker: Checker,
     /// Which of the gravest faults this world has.
     wipes: bool,
     restores: bool,
+    operates: bool,
     counts: Counts,
     traces: bool,
 }
@@ -78,15 +87,18 @@ fn set() -> GroupName {
 #[must_use]
 pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
     let mut random = Rng::with_seed(seed);
+    let operates = seed % 3 == 2;
     let mut world = World {
         nodes: (0..random.usize(4..=6)).map(Node::new).collect(),
         wipes: random.bool(),
-        restores: random.u8(..4) == 0,
+        restores: random.u8(..4) == 0 && !operates,
+        operates,
         random,
         now_ms: 0,
         queue: BTreeMap::new(),
         queued: 0,
         backbone: Backbone::default(),
+        agents: Vec::new(),
         checker: Checker::default(),
         counts: Counts::new(),
         traces,
@@ -111,6 +123,9 @@ impl World {
         }
         self.after(0, Event::BackboneTick);
         self.after(1_000, Event::OperatorTick);
+        if self.operates {
+            self.start_agents();
+        }
         while let Some(((at_ms, _), event)) = self.queue.pop_first() {
             self.now_ms = at_ms;
             match event {
@@ -118,6 +133,7 @@ impl World {
                 Event::Message(node, life, message) => self.on_message(node, life, message)?,
                 Event::NodeTick(node) => self.on_node_tick(node)?,
                 Event::BackboneTick => self.on_backbone_tick(),
+                Event::AgentsTick => self.on_agents_tick()?,
                 Event::OperatorTick if self.is_calm() => {
                     if self.on_calm_tick()? {
                         break;

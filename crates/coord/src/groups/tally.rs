@@ -292,6 +292,11 @@ impl State {
             }
             Electorate::Unknown => return Err(PollBlock::NewAtSnapshot),
             Electorate::Founders(nodes) => {
+                // The winner is the set's only member, and a step may be about to wipe it.
+                let mut answered = tally.answers.iter().map(|it| &it.node);
+                if let Some(node) = answered.find(|it| self.is_restarting(it)) {
+                    return Err(PollBlock::Silent(vec![node.clone()]));
+                }
                 tally.count_founders(nodes)?;
                 released = None;
             }

@@ -271,19 +271,20 @@ pub(super) fn may_restart(planned: &OperationStep) -> bool {
 
 fn strands<'a>(
     state: &'a State,
-    node: &NodeName,
+    node: &'a NodeName,
     needs_others: bool,
     disrupted: &BTreeSet<&NodeName>,
 ) -> Option<Obstacle<'a>> {
-    let session = state.session_of(node)?;
+    let session = state.session_of(node);
     let is_up = |name: &NodeName| {
         let known = state.operations.known_agents.get(name);
         !disrupted.contains(name)
             && !known.is_some_and(|it| matches!(it.health, NodeHealth::Failing(_)))
     };
-    let mut groups = state
-        .groups_contended(session)
-        .chain(state.unopened_shards(node));
+    // A member that is down may have the only other copy of a write, and a step may wipe it.
+    let mut groups = (session.into_iter())
+        .flat_map(|it| state.groups_contended(it))
+        .chain(state.shards_with_member(node));
     groups.find_map(|group| {
         // Without a handover, the only copy of something may be restarted in place.
         let shard = state.shard(&group.key.name);
@@ -292,7 +293,7 @@ fn strands<'a>(
         }
         let needed = state.others_needed(&group.key.name);
         let able = group.contenders.iter().filter(|(id, it)| {
-            **id != session
+            Some(**id) != session
                 && state.admit(group, **id, it).is_ok_and(|other| {
                     is_up(&other.spec.name) && !state.is_outsider(group.id, &other.spec.name)
                 })

@@ -14,12 +14,12 @@ pub(super) struct Index {
     by_change: OrdSet<(Revision, GroupId)>,
     /// Shards by the one that they split from or merge into.
     links: OrdSet<(GroupName, GroupId)>,
-    replicas: OrdMap<NodeName, Counts>,
+    by_node: OrdMap<NodeName, NodeShards>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Counts {
-    all: u32,
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct NodeShards {
+    all: OrdSet<GroupId>,
     told: u32,
 }
 
@@ -30,9 +30,9 @@ impl Index {
             self.links.insert((other.clone(), id));
         }
         for replica in &shard.replicas {
-            let counts = self.replicas.entry(replica.node.clone()).or_default();
-            counts.all += 1;
-            counts.told += u32::from(replica.is_told());
+            let shards = self.by_node.entry(replica.node.clone()).or_default();
+            shards.all.insert(id);
+            shards.told += u32::from(replica.is_told());
         }
     }
 
@@ -42,14 +42,12 @@ impl Index {
             self.links.remove(&(other.clone(), id));
         }
         for replica in &shard.replicas {
-            let counts = self
-                .replicas
-                .get_mut(&replica.node)
-                .expect("the replica was added");
-            counts.all -= 1;
-            counts.told -= u32::from(replica.is_told());
-            if counts.all == 0 {
-                self.replicas.remove(&replica.node);
+            let shards = self.by_node.get_mut(&replica.node);
+            let shards = shards.expect("the replica was added");
+            shards.all.remove(&id);
+            shards.told -= u32::from(replica.is_told());
+            if shards.all.is_empty() {
+                self.by_node.remove(&replica.node);
             }
         }
     }
@@ -76,12 +74,18 @@ impl Index {
     }
 
     pub(super) fn has_replicas(&self, node: &NodeName) -> bool {
-        self.replicas.contains_key(node)
+        self.by_node.contains_key(node)
+    }
+
+    /// The shards that have a replica on a node.
+    pub(super) fn on_node(&self, node: &NodeName) -> impl Iterator<Item = GroupId> + use<'_> {
+        let shards = self.by_node.get(node).into_iter();
+        shards.flat_map(|it| &it.all).copied()
     }
 
     /// How many replicas the node knows of.
     pub(super) fn told(&self, node: &NodeName) -> u32 {
-        self.replicas.get(node).map_or(0, |counts| counts.told)
+        self.by_node.get(node).map_or(0, |it| it.told)
     }
 }
 

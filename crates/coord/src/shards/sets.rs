@@ -63,6 +63,17 @@ pub struct Membership {
     pub(super) is_restored: bool,
 }
 
+impl Membership {
+    /// The set in force, and the one that its leader may confirm at any moment.
+    pub(super) fn sets(&self) -> impl Iterator<Item = &ReplicaSet> {
+        let next = match &self.change {
+            Some((SetChange::Members(next), _)) => Some(next),
+            _ => None,
+        };
+        std::iter::once(&self.set).chain(next)
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SetStore {
     /// The sets of shards that have replica sets, each with the seed of its shards' ids.
@@ -237,27 +248,29 @@ impl State {
         both.is_some_and(|(session, membership)| session.key.created > membership.confirmed)
     }
 
-    /// The shards whose copies a node with a session hosts, but has yet to open.
-    pub(crate) fn unopened_shards<'a>(
+    /// The shards of whose replica set a node is a member, or is about to be. It may be down.
+    pub(crate) fn shards_with_member<'a>(
         &'a self,
-        node: &NodeName,
+        node: &'a NodeName,
     ) -> impl Iterator<Item = &'a Group> {
-        let session = self.node(node).and_then(|it| it.session);
-        let may_have = session.is_some() && self.shards.index.has_replicas(node);
-        let memberships = may_have.then_some(&self.shards.replica_sets.memberships);
-        let unopened = memberships
-            .into_iter()
-            .flatten()
-            .filter(move |(id, membership)| {
-                let replica = self.shards.shards[*id].replica_on(node);
-                replica.is_some_and(|it| it.phase == ReplicaPhase::Hosted)
-                    && membership.standing.get(node).map(|it| it.session) != session
-            });
-        unopened.map(|(id, _)| self.by_id(*id))
+        let is_member = |id: &GroupId| {
+            let mut sets = self.membership_of(*id).into_iter().flat_map(|it| it.sets());
+            sets.any(|it| it.member_on(node).is_some())
+        };
+        (self.shards.index.on_node(node).filter(is_member)).map(|id| self.by_id(id))
     }
 
+    /// Whether a node has a session, and has yet to open some of the copies that it hosts.
     pub(crate) fn is_opening_copies(&self, node: &NodeName) -> bool {
-        self.unopened_shards(node).next().is_some()
+        let Some(session) = self.node(node).and_then(|it| it.session) else {
+            return false;
+        };
+        self.shards.index.on_node(node).any(|id| {
+            let replica = self.shards.shards[&id].replica_on(node);
+            let opened_by = |it: &Membership| it.standing.get(node).map(|it| it.session);
+            replica.is_some_and(|it| it.phase == ReplicaPhase::Hosted)
+                && (self.membership_of(id)).is_some_and(|it| opened_by(it) != Some(session))
+        })
     }
 
     /// Whether a node may answer a group's poll for this copy.

@@ -23,7 +23,7 @@ const WAIT_MS: u64 = TTL_MS + TTL_MS / 50;
 pub(super) struct Backbone {
     pub(super) state: State,
     /// When each session's last keep-alive arrived.
-    heard_ms: BTreeMap<SessionKey, u64>,
+    pub(super) heard_ms: BTreeMap<SessionKey, u64>,
     /// When each revocation began.
     revoked_ms: BTreeMap<TenureId, u64>,
     /// The revision of the last plan, and when it wants the next.
@@ -246,7 +246,13 @@ impl World {
 
     /// Plans arrive late, and until the calm some are invented.
     fn plan(&mut self) {
-        let plan = self.backbone.state.plan(&PlanInput::default());
+        // Real servers discount the late keep-alives of a dead process.
+        let lives = |key: &SessionKey| self.nodes.iter().any(|it| it.session() == Some(*key));
+        let heard = self.backbone.heard_ms.iter().filter(|(key, _)| lives(key));
+        let plan = self.backbone.state.plan(&PlanInput {
+            heard: heard.map(|(key, at)| (key.id, ClusterTime(*at))).collect(),
+            ..PlanInput::default()
+        });
         self.backbone.planned = (self.backbone.state.revision(), plan.wake_at);
         let invented = (!self.is_calm() && self.random.u8(..4) == 0).then(|| self.invent());
         let delay_ms = self.delay_ms();

@@ -14,6 +14,8 @@ pub(super) struct Checker {
     acknowledged: BTreeMap<Write, FencingToken>,
     /// Writes of which a wiped disk had a copy, or whose last copy an operator gave up.
     damaged: BTreeSet<Write>,
+    /// What steps have wiped from each node's disk. That excuses no loss.
+    wiped_by_steps: BTreeMap<NodeName, BTreeSet<Write>>,
     /// The highest token under which each slot was written.
     tokens: BTreeMap<u32, FencingToken>,
 }
@@ -88,7 +90,9 @@ impl Checker {
         slots: Slots,
         writes: &BTreeSet<Write>,
     ) -> Verdict {
-        let mut moved = (self.acknowledged.keys()).filter(|it| slots.contains(it.slot));
+        let wiped = self.wiped_by_steps.get(node);
+        let mut moved = (self.acknowledged.keys())
+            .filter(|it| slots.contains(it.slot) && wiped.is_none_or(|all| !all.contains(it)));
         match moved.find(|it| !writes.contains(it) && !self.damaged.contains(it)) {
             Some(write) => lost(format!("{node} lacks {write:?} in its new shard")),
             None => Ok(()),
@@ -97,6 +101,19 @@ impl Checker {
 
     pub(super) fn on_wiped(&mut self, writes: BTreeSet<Write>) {
         self.damaged.extend(writes);
+    }
+
+    /// A step wiped a node's disk. `left` is all that remains on the others.
+    pub(super) fn on_wiped_by_step(
+        &mut self,
+        node: &NodeName,
+        wiped: BTreeSet<Write>,
+        left: &BTreeSet<Write>,
+    ) -> Verdict {
+        self.on_deleted(&wiped, left)?;
+        let all = self.wiped_by_steps.entry(node.clone()).or_default();
+        all.extend(wiped);
+        Ok(())
     }
 
     /// An operator accepted a loss in these slots, and the new leader has `kept`. Unless a restore

@@ -98,6 +98,8 @@ pub(super) struct Node {
     pub(super) faults: Faults,
     /// When another node last got a message from it.
     pub(super) heard_ms: u64,
+    /// When it starts after a step. Unlike a fault, this goes on in the calm.
+    pub(super) restarts_ms: u64,
     life: u32,
     stream: u32,
     process: Process,
@@ -110,10 +112,15 @@ impl Node {
             disk: BTreeMap::new(),
             faults: Faults::default(),
             heard_ms: 0,
+            restarts_ms: 0,
             life: 0,
             stream: 0,
             process: Process::default(),
         }
+    }
+
+    pub(super) fn session(&self) -> Option<SessionKey> {
+        self.process.session
     }
 
     pub(super) fn kill(&mut self) {
@@ -202,8 +209,12 @@ impl World {
     pub(super) fn on_node_tick(&mut self, node: usize) -> Verdict {
         let next_ms = self.random.u64(10..70);
         self.after(next_ms, Event::NodeTick(node));
-        let faults = &self.nodes[node].faults;
-        if faults.down_ms.max(faults.frozen_ms) > self.now_ms {
+        let Node {
+            faults,
+            restarts_ms,
+            ..
+        } = &self.nodes[node];
+        if faults.down_ms.max(faults.frozen_ms).max(*restarts_ms) > self.now_ms {
             return Ok(());
         }
         if faults.cut_ms <= self.now_ms {

@@ -17,8 +17,11 @@ const ACCEPT_AFTER_MS: u64 = 5_000;
 impl World {
     pub(super) fn draw_spec(&mut self) -> ShardSpec {
         let random = &mut self.random;
+        // A step that wipes a disk needs a second copy of each write.
+        let spare = u32::from(self.operates);
         let replicas = random.choice([1, 2, 3, 3, 3, 3, 4, 4]).expect("not empty");
-        let answers_min = random.bool().then(|| random.u32(1..=replicas));
+        let replicas = replicas.max(1 + spare);
+        let answers_min = random.bool().then(|| random.u32(1..=replicas - spare));
         ShardSpec {
             replicas,
             spread: random.bool().then(|| "zone".to_owned()),
@@ -147,9 +150,9 @@ impl World {
             let is_drained = state
                 .shard_hosts()
                 .any(|(name, it)| *name == node && it.is_drained);
-            if state
-                .node(&node)
-                .is_some_and(|it| it.admission != NodeAdmission::Open)
+            // Later drains are those of steps.
+            if self.now_ms < FAULTY_MS + ACCEPT_AFTER_MS
+                && (state.node(&node)).is_some_and(|it| it.admission != NodeAdmission::Open)
             {
                 let (node, admission) = (node.clone(), NodeAdmission::Open);
                 self.apply(Command::AdmitNode { node, admission })
@@ -166,7 +169,7 @@ impl World {
         }
         self.accept_losses()?;
         match self.find_unfinished() {
-            None => Ok(true),
+            None => self.are_operations_over(),
             Some(_) if self.now_ms < FAULTY_MS + CALM_MS => Ok(false),
             Some(what) => Err(Violation {
                 checker: "shards_become_whole",
@@ -227,7 +230,7 @@ impl World {
         Ok(())
     }
 
-    fn key_of(&self, shard: &quorate_types::GroupName) -> ShardKey {
+    pub(super) fn key_of(&self, shard: &quorate_types::GroupName) -> ShardKey {
         let membership = self.backbone.state.membership(shard);
         ShardKey {
             name: shard.clone(),
