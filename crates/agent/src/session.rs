@@ -12,7 +12,7 @@ use quorate_client::{
     Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, Session, SessionOptions,
     StepOutcome, Time,
 };
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::config::{Config, HealthCommand};
@@ -25,6 +25,7 @@ use crate::step::run_step;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Without a health command: how often to look whether the offer has to be made again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(2);
+const STILL_RUNS: &str = "the command of an earlier step still runs";
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why an agent cannot go on.
@@ -45,10 +46,21 @@ pub(crate) struct Agent {
     pub(crate) is_exiting: AtomicBool,
     /// Each step that is being carried out holds a clone.
     running: Arc<()>,
+    /// Notified when a step's order was taken away.
+    interrupted: Notify,
     session: Session,
     config: watch::Receiver<Arc<Config>>,
     /// What the servers surely know. The lock keeps an older result from overtaking a newer one.
     offered: Mutex<Option<(AgentView, NodeHealth)>>,
+}
+
+/// Has the health looked at again, unless its step reaches the end.
+struct Interruption<'a>(&'a Notify);
+
+impl Drop for Interruption<'_> {
+    fn drop(&mut self) {
+        self.0.notify_one();
+    }
 }
 
 impl Agent {
@@ -71,7 +83,7 @@ impl Agent {
         let is_idle = Arc::strong_count(&self.running) == 1;
         let health = match &config.health {
             _ if is_idle && matches!(self.journal.try_lock(), Ok(None)) => {
-                NodeHealth::Failing("the command of an earlier step still runs".into())
+                NodeHealth::Failing(STILL_RUNS.into())
             }
             Some(command) => probe(command, &self.node).await,
             None => NodeHealth::Unchecked,
@@ -131,7 +143,12 @@ impl Agent {
             let interval = health
                 .as_ref()
                 .map_or(OFFER_INTERVAL, HealthCommand::interval);
+            let interval = match &*self.offered.lock().await {
+                Some((_, NodeHealth::Failing(why))) if why == STILL_RUNS => RETRY_INTERVAL,
+                _ => interval,
+            };
             tokio::select! {
+                () = self.interrupted.notified() => {}
                 () = sleep(interval) => {}
                 Ok(()) = config.changed() => {}
             }
@@ -157,7 +174,9 @@ impl Agent {
                     return StepOutcome::NeedsOperator(why).into();
                 };
                 let running = Arc::clone(&agent.running);
+                let interruption = Interruption(&agent.interrupted);
                 let report = run_step(&agent, recipe, &order, progress).await;
+                std::mem::forget(interruption);
                 drop(running);
                 // The servers must not judge the node by its health before the step.
                 while agent.refresh().await.is_err() {
@@ -272,6 +291,7 @@ pub async fn serve(
                     journal: open_journal(&first, &session)?,
                     is_exiting: AtomicBool::new(false),
                     running: Arc::default(),
+                    interrupted: Notify::new(),
                     session,
                     config: config.clone(),
                     offered: Mutex::default(),

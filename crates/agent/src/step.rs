@@ -306,7 +306,8 @@ impl Step<'_> {
             BufReader::new(tokio::net::UnixStream::from_std(line.try_clone()?)?).lines();
         // Dropped at once, with its copies of the socket and the lock. The runtime reaps the child.
         tokio::process::Command::from(process::this_program())
-            .args(["__step", &serde_json::to_string(job)?])
+            .arg("__step")
+            .env(crate::supervisor::JOB_VARIABLE, serde_json::to_string(job)?)
             .env("QUORATE_NODE", self.agent.node.as_str())
             .env("QUORATE_OPERATION", order.operation.to_string())
             .env("QUORATE_STEP", order.step.to_string())

@@ -34,6 +34,10 @@ const STOP_INTERVAL: Duration = Duration::from_millis(20);
 /// More than a pipe holds by default.
 const READ_BYTES: usize = 1 << 20;
 
+/// Holds the [`Job`] as JSON. As an argument, it would make a command's `pgrep -f` find this
+/// process.
+pub(crate) const JOB_VARIABLE: &str = "__QUORATE_JOB";
+
 /// What a supervisor is to do.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Job {
@@ -127,9 +131,10 @@ impl Streams {
     }
 }
 
-/// Runs a job, given as JSON.
-pub fn run(job: &str) -> Result<u8, ProcessError> {
-    let job: Job = serde_json::from_str(job).context("read the job")?;
+/// Runs the job in its environment.
+pub fn run() -> Result<u8, ProcessError> {
+    let job = std::env::var(JOB_VARIABLE).unwrap_or_default();
+    let job: Job = serde_json::from_str(&job).context("read the job")?;
     let own = |fd: &dyn AsFd| fd.as_fd().try_clone_to_owned().context("reach the agent");
     let (mut agent, lock) = (
         UnixStream::from(own(&io::stdin())?),
@@ -198,6 +203,7 @@ fn start(job: &Job) -> Result<Child, String> {
     let mut command = process::dying_with_us();
     command.args(["__exec", "--detach", "--"]).args(&job.words);
     command
+        .env_remove(JOB_VARIABLE)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());

@@ -196,7 +196,7 @@ pub(crate) enum Command {
     #[command(name = "__exec", hide = true)]
     Exec(ExecArgs),
     #[command(name = "__step", hide = true)]
-    Step { job: String },
+    Step,
     #[command(name = "__demo-node", hide = true)]
     DemoNode(crate::demo::node::NodeProcessArgs),
     #[command(name = "__demo-store", hide = true)]

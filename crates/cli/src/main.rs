@@ -53,7 +53,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
             Ok(127)
         }
         Command::Guard(guard) => guard.run(),
-        Command::Step { job } => Ok(quorate_agent::supervisor::run(&job)?),
+        Command::Step => Ok(quorate_agent::supervisor::run()?),
         Command::Completion(completion) => completion.run(),
         Command::Man(man) => man.run(),
         Command::Version => commands::version::run(cli.global.output),
@@ -118,7 +118,7 @@ fn start(context: Context, command: Command) -> anyhow::Result<u8> {
             Command::Contend(contend) => contend.run(&context).await,
             Command::Exec(_)
             | Command::Guard(_)
-            | Command::Step { .. }
+            | Command::Step
             | Command::Completion(_)
             | Command::Man(_)
             | Command::Version

@@ -164,6 +164,32 @@ fn daemons_outlive_their_step_and_its_agent_and_any_output_will_do() {
     );
 }
 
+#[test]
+fn a_commands_words_appear_in_no_process_but_its_own() {
+    let check = "check = ['sh', '-c', 'cat /proc/$PPID/cmdline > seen; env >> seen', 'needle']";
+    let host = Host::start("true", check);
+    host.watch().ok();
+    let seen = host.lines("seen").concat();
+    assert!(
+        seen.contains("__step") && !seen.contains("needle"),
+        "{seen}"
+    );
+}
+
+#[test]
+fn health_is_checked_again_after_a_step_that_was_stopped() {
+    let health = "[health]\nrun = ['test', '!', '-e', 'down']\ninterval = '1h'";
+    let host = Host::start("echo $$ > down; exec sleep 600", health);
+    host.await_id("down");
+    for _ in 0..2 {
+        host.cluster.run(&["op", "cancel", "1"]).ok();
+    }
+    eventually("the node is unhealthy", || {
+        let agents = host.cluster.run(&["op", "agents"]).ok();
+        agents.contains("exit status").then_some(())
+    });
+}
+
 /// Notes a second run beside the first, and leaves work in another process group.
 const WORK: &str = r#"
     exec 9> lock; flock -n 9 || touch twice
