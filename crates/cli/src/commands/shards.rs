@@ -221,14 +221,22 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
 
 async fn change(context: &Context, args: &ChangeArgs) -> anyhow::Result<u8> {
     let set = group_name(&args.set)?;
-    let sets = context.client()?.list_shards(None).await?.sets;
-    let found = sets.into_iter().find(|found| found.set == set);
+    let list = context.client()?.list_shards(None).await?;
+    let found = list.sets.into_iter().find(|found| found.set == set);
     let before = found.ok_or_else(|| unknown(&set))?.spec;
     let spec = args.placing.apply(before.clone());
     if spec == before {
         return Err(Failure::usage("nothing to change")
             .with_hint("name an option with another value; `--help` lists them")
             .into());
+    }
+    if let Some(label) = &spec.spread
+        && !list.hosts.iter().any(|it| it.labels.contains_key(label))
+    {
+        eprintln!(
+            "warning: no node has the label `{label}`, so all count as one zone and no lost \
+             replica is replaced; `quorate shards list` shows the labels"
+        );
     }
     steer(context, ShardOrder::Change { set, spec }, args.careful).await
 }
