@@ -1,5 +1,5 @@
 # Three servers of Quorate, without TLS inside the cluster's network. For TLS mount certificates and
-# set QUORATE_CLIENT_TLS_CERT etc.
+# set QUORATE_CLIENT_TLS_CERT etc. docs/operating/kubernetes.md has the steps.
 apiVersion: v1
 kind: Service
 metadata:
@@ -72,11 +72,21 @@ spec:
             - name: QUORATE_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            # The cluster id follows from this list and the token. Never change them for servers
+            # that have data.
             - name: QUORATE_INITIAL_CLUSTER
               value: >-
-                quorate-0=quorate-0.quorate-servers:2380,
-                quorate-1=quorate-1.quorate-servers:2380,
-                quorate-2=quorate-2.quorate-servers:2380
+                quorate-0=quorate-0.quorate-servers.$(NAMESPACE).svc:2380,
+                quorate-1=quorate-1.quorate-servers.$(NAMESPACE).svc:2380,
+                quorate-2=quorate-2.quorate-servers.$(NAMESPACE).svc:2380
+            - name: QUORATE_CLUSTER_TOKEN
+              valueFrom:
+                configMapKeyRef: {name: quorate, key: cluster-token}
+            # For a pod that was removed and added again, after it lost its volume.
+            - {name: QUORATE_JOIN, value: "http://quorate.$(NAMESPACE).svc:2379"}
             # A subdirectory, because some file systems keep files in the volume's root.
             - {name: QUORATE_DATA_DIR, value: /var/lib/quorate/data}
             - {name: QUORATE_CLIENT_LISTEN, value: "0.0.0.0:2379"}

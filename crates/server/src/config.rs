@@ -267,15 +267,8 @@ impl ServerConfig {
     fn check_members(&self) -> Result<(), ConfigError> {
         const FIELD: &str = "initial_cluster";
         let members = &self.initial_cluster;
-        if !self.join.is_empty() || self.joined.is_some() {
-            if members.is_empty() {
-                return Ok(());
-            }
-            return Err(ConfigError::invalid(
-                "join",
-                self.join.join(","),
-                "leave out `initial_cluster`: it is only for founding a cluster",
-            ));
+        if members.is_empty() && (!self.join.is_empty() || self.joined.is_some()) {
+            return Ok(());
         }
         if members.is_empty() {
             return Err(ConfigError::Missing {

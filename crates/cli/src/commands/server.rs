@@ -53,7 +53,7 @@ pub(crate) struct ServerArgs {
     initial_cluster: Option<String>,
     /// Join a running cluster through these client endpoints, as the member that `quorate member
     /// add` created.
-    #[arg(long, value_name = "HOST:PORT,...", conflicts_with = "initial_cluster")]
+    #[arg(long, value_name = "HOST:PORT,...")]
     join: Option<String>,
     /// Replace a voter by a spare learner after this much silence; 0: never.
     #[arg(long, value_name = "SECONDS")]
@@ -162,7 +162,8 @@ impl ServerArgs {
         if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
             tracing::warn!(%error, "cannot turn off transparent huge pages: memory use may be higher");
         }
-        if !config.join.is_empty() {
+        if !config.join.is_empty() && !join::is_founder(&config, context).await? {
+            config.initial_cluster.clear();
             config.joined = Some(join::join(&config, context).await?);
         }
         // Listened for before the server answers anybody: a signal that comes earlier ends the

@@ -15,6 +15,26 @@ use crate::input;
 /// After this long, a server that was a member before starts without an answer.
 const ASK_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Whether a server that has `initial_cluster` too still is the founder listed there. It is not
+/// once it was removed and added again. So one configuration serves for all of a pod's life.
+pub(super) async fn is_founder(config: &ServerConfig, context: &Context) -> anyhow::Result<bool> {
+    if config.initial_cluster.is_empty() {
+        return Ok(false);
+    }
+    let founder = config.own();
+    if let Some(before) = quorate_server::identity_in(&config.data_dir)? {
+        return Ok(before.member == founder.id);
+    }
+    let client = client(config, context)?;
+    Ok(
+        match tokio::time::timeout(ASK_TIMEOUT, client.status()).await {
+            Ok(Ok(status)) => status.members.iter().any(|it| it.id == founder.id),
+            // A cluster that exists refuses a founder's second disk.
+            _ => true,
+        },
+    )
+}
+
 /// Asks the cluster. The identity in the data directory takes precedence; the answer then only
 /// supplies the others' current addresses.
 pub(super) async fn join(config: &ServerConfig, context: &Context) -> anyhow::Result<Joined> {
