@@ -68,6 +68,9 @@ pub fn run(data: &[u8]) {
         41 => drop(round::<api::BlockedList>(bytes)),
         42 => drop(round::<api::AcceptLoss>(bytes)),
         43 => drop(round::<api::ReleaseName>(bytes)),
+        44 => drop(round::<api::OverloadView>(bytes)),
+        45 => drop(round::<api::PinMode>(bytes)),
+        46 => drop(round::<api::LimitRate>(bytes)),
         _ => {}
     }
 }

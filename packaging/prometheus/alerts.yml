@@ -67,6 +67,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Requests wait for admission at {{ $labels.instance }}: quorate status names the callers."
+      - alert: QuorateDegraded
+        expr: max by (job, cluster) (quorate_degraded) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Rebalancing and operations wait: quorate overload says why."
+      - alert: QuorateMemoryShort
+        expr: process_resident_memory_bytes / (quorate_memory_limit_bytes > 0) > 0.6
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ humanizePercentage $value }} of its memory: compact the key space, or raise the limit."
       - alert: QuorateKeySpaceFills
         expr: quorate_kv_size_bytes / quorate_kv_quota_bytes > 0.8
         for: 5m

@@ -56,6 +56,8 @@ Floods run only if named, and show what a lease and a quiet writer feel:
   flood-small@N   write small values
   flood-txn@N     sort 40,000 keys in a transaction that writes
   flood-read@N    read 40,000 keys
+  flood-watch@N   watch 40,000 old changes
+  flood-list@N    list 1,000 groups, by the native API
 
 Examples:
   quorate bench put@1 put@128

@@ -19,6 +19,7 @@ pub(crate) mod member;
 pub(crate) mod moves;
 pub(crate) mod node;
 pub(crate) mod op;
+pub(crate) mod overload;
 pub(crate) mod ports;
 pub(crate) mod proof;
 pub(crate) mod recover;

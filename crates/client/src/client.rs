@@ -3,6 +3,7 @@
 mod admin;
 mod endpoint;
 pub(crate) mod operations;
+mod overload;
 mod replicas;
 mod shards;
 

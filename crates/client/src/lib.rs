@@ -64,13 +64,13 @@ pub use kv::{KeyRange, Kv, Lock, Read};
 pub use leadership::{Leadership, Reported};
 pub use lease::LostCause;
 pub use quorate_types::{
-    Assignment, DataId, DataPosition, DriftBound, EPHEMERAL_LABEL, FencingToken, GroupName,
-    HostedShard, MaintenanceWindow, Member, NameError, NodeHealth, NodeName, OperationLimits,
-    OperationNumber, OperationOrder, OperationPacing, OperationPlan, OperationStage, OperationStep,
-    PollAnswer, ReplicaDirective, ReplicaId, ReplicaReport, ReplicaRole, ReplicaSet, ReplicaStatus,
-    Revision, Route, SLOTS, SessionId, SetChange, ShardId, ShardKey, ShardLeader, ShardMove,
-    ShardOrder, ShardSpec, Slots, StepCondition, StepOrder, StepOutcome, StepPlace, StepReport,
-    TenureNumber, Time, slot_of,
+    Assignment, ClusterMode, DataId, DataPosition, DriftBound, EPHEMERAL_LABEL, FencingToken,
+    GroupName, HostedShard, MaintenanceWindow, Member, NameError, NodeHealth, NodeName,
+    OperationLimits, OperationNumber, OperationOrder, OperationPacing, OperationPlan,
+    OperationStage, OperationStep, PollAnswer, ReplicaDirective, ReplicaId, ReplicaReport,
+    ReplicaRole, ReplicaSet, ReplicaStatus, Revision, Route, SLOTS, SessionId, SetChange, ShardId,
+    ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots, StepCondition, StepOrder,
+    StepOutcome, StepPlace, StepReport, TenureNumber, Time, slot_of,
 };
 pub use quorate_wire::api;
 pub use quorate_wire::api::{

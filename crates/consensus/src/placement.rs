@@ -40,6 +40,13 @@ impl Configuration {
         self.members.get(&id).is_some_and(|member| member.drained)
     }
 
+    /// Whether `id` may take over from a slow leader, and would not hand back for being less
+    /// preferred.
+    #[must_use]
+    pub fn may_relieve(&self, id: ReplicaId, leader: ReplicaId) -> bool {
+        id != leader && self.may_lead(id) && self.preference(id) >= self.preference(leader)
+    }
+
     pub(crate) fn preference(&self, id: ReplicaId) -> Preference {
         let regions = &self.preferred_regions;
         let member = self.members.get(&id);

@@ -438,6 +438,7 @@ impl Command {
             Self::Shards(command) => command.audit().map(|(_, on)| on),
             Self::Operations(command) => command.audit().map(|(_, on)| on),
             Self::Names(command) => command.audit().map(|(_, on)| on),
+            Self::Overload(command) => command.audit().map(|(_, on)| on),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::ExpireSessions { .. }

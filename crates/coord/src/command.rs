@@ -24,6 +24,7 @@ use crate::access::permissions::Needs;
 use crate::context::Context;
 use crate::kv::{AuthChange, KvCaller, KvOp};
 use crate::operations::command::OperationCommand;
+use crate::overload::OverloadCommand;
 use crate::reply::Outcome;
 use crate::sessions::spec::NodeSpec;
 use crate::shards::command::ShardCommand;
@@ -367,6 +368,8 @@ pub enum Command {
     Operations(OperationCommand),
     /// A command about the owners of names, from feature level 3 on.
     Names(NameCommand),
+    /// A command about load, from feature level 3 on.
+    Overload(OverloadCommand),
 }
 
 /// The commands of one subsystem, which are defined entirely in its folder.

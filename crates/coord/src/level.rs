@@ -71,6 +71,7 @@ impl Command {
             Self::Shards(command) => command.feature_level(),
             Self::Operations(command) => command.feature_level(),
             Self::Names(command) => command.feature_level(),
+            Self::Overload(command) => command.feature_level(),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::RevokeSession { .. }

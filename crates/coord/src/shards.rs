@@ -7,6 +7,7 @@ pub(crate) mod actions;
 pub(crate) mod changes;
 pub(crate) mod command;
 mod directives;
+mod flapping;
 pub(crate) mod health;
 mod hosts;
 mod index;
@@ -34,6 +35,7 @@ use serde::{Deserialize, Serialize};
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::reply::Rejection;
+use crate::shards::flapping::HostLosses;
 use crate::shards::index::Index;
 use crate::shards::requests::Requests;
 use crate::shards::sets::SetStore;
@@ -202,6 +204,8 @@ pub(crate) struct ShardStore {
     #[serde(skip)]
     removed: Removed,
     #[serde(skip)]
+    losses: HostLosses,
+    #[serde(skip)]
     index: Index,
 }
 
@@ -215,6 +219,8 @@ pub(crate) struct Level3Part {
     replica_sets: SetStore,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     removed: Removed,
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
+    losses: HostLosses,
 }
 
 impl ShardStore {
@@ -223,6 +229,7 @@ impl ShardStore {
             requests: self.requests.clone(),
             replica_sets: self.replica_sets.clone(),
             removed: self.removed.clone(),
+            losses: self.losses.clone(),
         }
     }
 
@@ -230,6 +237,7 @@ impl ShardStore {
         self.requests = part.requests;
         self.replica_sets = part.replica_sets;
         self.removed = part.removed;
+        self.losses = part.losses;
     }
 
     pub(crate) fn check(&self, has_group: impl Fn(&GroupId) -> bool) -> Result<(), String> {
@@ -278,6 +286,7 @@ impl ShardStore {
             set.is_restored = true;
         }
         store.replica_sets.restore();
+        store.losses.clear();
         store
     }
 }

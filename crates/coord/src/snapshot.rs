@@ -25,6 +25,7 @@ use crate::level::{
 };
 use crate::members::MemberStore;
 use crate::operations::OperationStore;
+use crate::overload::Overload;
 use crate::sessions::dedup::Dedup;
 use crate::sessions::{Node, Session, SessionStore};
 use crate::shards::ShardStore;
@@ -45,6 +46,7 @@ pub(crate) struct Image {
     operations: Arc<OperationStore>,
     shards: Arc<ShardStore>,
     polls: PollMemories,
+    overload: Arc<Overload>,
 }
 
 impl Serialize for Image {
@@ -52,7 +54,7 @@ impl Serialize for Image {
         let has_access = self.first.feature_level >= FEATURE_LEVEL_OF_ACCESS;
         let has_planners = self.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS;
         let mut parts =
-            to.serialize_tuple(1 + 5 * usize::from(has_access) + 4 * usize::from(has_planners))?;
+            to.serialize_tuple(1 + 5 * usize::from(has_access) + 5 * usize::from(has_planners))?;
         parts.serialize_element(&self.first)?;
         if has_access {
             parts.serialize_element(&self.access)?;
@@ -66,6 +68,7 @@ impl Serialize for Image {
             parts.serialize_element(&self.polls)?;
             parts.serialize_element(self.access.level3_part())?;
             parts.serialize_element(&self.operations.level3_part())?;
+            parts.serialize_element(&self.overload)?;
         }
         parts.end()
     }
@@ -93,6 +96,7 @@ impl<'de> Deserialize<'de> for Image {
                     operations: Arc::default(),
                     shards: Arc::default(),
                     polls: PollMemories::default(),
+                    overload: Arc::default(),
                 };
                 if image.first.feature_level >= FEATURE_LEVEL_OF_ACCESS {
                     image.access = parts.next_element()?.ok_or_else(|| missing(1))?;
@@ -110,12 +114,13 @@ impl<'de> Deserialize<'de> for Image {
                     let part = parts.next_element()?.ok_or_else(|| missing(9))?;
                     let loaded = Arc::make_mut(&mut image.operations).load_level3_part(part);
                     loaded.map_err(A::Error::custom)?;
+                    image.overload = parts.next_element()?.ok_or_else(|| missing(10))?;
                 }
                 Ok(image)
             }
         }
 
-        from.deserialize_tuple(10, Parts)
+        from.deserialize_tuple(11, Parts)
     }
 }
 
@@ -177,6 +182,7 @@ impl From<State> for Image {
             operations: state.operations,
             shards: state.shards,
             polls,
+            overload: state.overload,
         }
     }
 }
@@ -193,6 +199,7 @@ impl TryFrom<Image> for State {
             operations,
             shards,
             polls,
+            overload,
         } = image;
         let mut state = Self {
             applied_index: image.applied_index,
@@ -221,6 +228,7 @@ impl TryFrom<Image> for State {
             record,
             operations,
             shards,
+            overload,
         };
         state.groups.load_level3_part(polls);
         state.check_primary().map_err(ImageError)?;

@@ -14,6 +14,7 @@ use crate::kv::{AuthStore, KvStore};
 use crate::level::FEATURE_LEVEL_FIRST;
 use crate::members::MemberStore;
 use crate::operations::OperationStore;
+use crate::overload::Overload;
 use crate::sessions::SessionStore;
 use crate::shards::ShardStore;
 use crate::snapshot::Image;
@@ -42,6 +43,7 @@ pub struct State {
     pub(crate) record: Arc<RecordStore>,
     pub(crate) operations: Arc<OperationStore>,
     pub(crate) shards: Arc<ShardStore>,
+    pub(crate) overload: Arc<Overload>,
 }
 
 impl Default for State {
@@ -70,6 +72,7 @@ impl State {
             record: Arc::default(),
             operations: Arc::default(),
             shards: Arc::default(),
+            overload: Arc::default(),
         }
     }
 

@@ -4,6 +4,7 @@
 //! Deliberately absent: encoding, clocks, threads, sockets, files. The server carries out the
 //! [`Output`]s in order.
 
+pub mod admission;
 mod apply;
 mod ballots;
 mod call;

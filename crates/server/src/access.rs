@@ -120,6 +120,9 @@ pub const CALLS: &[(&str, Needs)] = &[
         "/quorate.v1.Quorate/AcceptLoss",
         Role(Action::ForcedTransfer),
     ),
+    ("/quorate.v1.Quorate/GetOverload", Role(Action::View)),
+    ("/quorate.v1.Quorate/PinMode", Role(Action::Operate)),
+    ("/quorate.v1.Quorate/LimitRate", Role(Action::ChangeAccess)),
     (
         "/quorate.v1.Quorate/ReleaseName",
         Role(Action::ChangeAccess),

@@ -1,12 +1,11 @@
-//! Admission: which requests may begin, so that a flood delays only its own callers
-//! (docs/operating/overload.md).
+//! Lets requests wait for their turn, by the rules of [`quorate_replica::admission`].
 //!
-//! Each [`Class`] has a capacity of its own, and a fair queue in front of it. Vital work does not
-//! pass here: elections, keep-alives, expiry, and all on a session's stream. It stays fast because
-//! little else is under way. Requests wait instead of being refused at once, since a refused client
-//! sends again, which costs more than the wait.
+//! Requests wait instead of being refused at once, since a refused client sends again, which costs
+//! more than the wait.
 
-mod queue;
+pub(crate) mod memory;
+pub(crate) mod report;
+pub(crate) mod turn;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,52 +13,27 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use metrics::{Gauge, Histogram};
-use quorate_coord::{Command, OperationCommand, ShardCommand, State};
+use quorate_coord::State;
 use quorate_replica::Refusal;
+use quorate_replica::admission::{
+    Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost, wait_limit,
+};
 use quorate_types::Principal;
 use tokio::sync::oneshot;
 
-use self::queue::{Cost, FairQueue, Flow, Ticket};
+use self::memory::{Memory, Pressure};
+use crate::clock;
 use crate::metrics::Metrics;
-use crate::peer::Peers;
 
-/// The longest wait. A call waits at most half of its deadline, so that it can still finish.
-const WAIT_MAX: Duration = Duration::from_secs(5);
-/// A wait of this length counts as overload, until none was as long for [`CALM_TIME`].
-const WAIT_LONG: Duration = Duration::from_millis(200);
-const CALM_TIME: Duration = Duration::from_secs(5);
 /// Memory for the waiting requests of one class.
 const WAITING_BYTES_MAX: u64 = 256 << 20;
-/// What a waiting request takes beside its content.
-const REQUEST_BYTES: u64 = 4 << 10;
-/// The bytes that each class of writes may have in the log unapplied, for each [`ROUND_TRIP`].
-const WINDOW_BYTES: u64 = 512 << 10;
-const ROUND_TRIP: Duration = Duration::from_millis(2);
-const ROUND_TRIPS_MAX: u64 = 32;
-/// A small write costs as much as this many bytes.
-const WRITE_BYTES_MIN: u64 = 1 << 10;
-/// A write of this size is bulk, and so is one that visits this many keys or groups.
-const BULK_BYTES: u64 = 16 << 10;
-const BULK_EFFORT: usize = 500;
+/// An answer of this size is bulk. It stays in memory until its client has read it.
+const BULK_ANSWER_BYTES: usize = 1 << 20;
+/// How many callers an overload names.
+const HEAVIEST: usize = 3;
 
-/// The kinds of work that cannot take each other's capacity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Class {
-    Writes,
-    BulkWrites,
-    RangeReads,
-}
-
-impl Class {
-    const ALL: [Self; 3] = [Self::Writes, Self::BulkWrites, Self::RangeReads];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::Writes => "writes",
-            Self::BulkWrites => "bulk_writes",
-            Self::RangeReads => "range_reads",
-        }
-    }
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no holder of this lock panics")
 }
 
 /// What admission knows about a call beside its content.
@@ -77,21 +51,14 @@ tokio::task_local! {
 /// One class's capacity and queue.
 struct Share {
     queue: Mutex<FairQueue<oneshot::Sender<()>>>,
-    /// When a request last waited for long.
-    strained_at: Mutex<Option<Instant>>,
+    strain: Mutex<Strain>,
     waiting: Gauge,
     waited: Histogram,
 }
 
 impl Share {
     fn lock(&self) -> MutexGuard<'_, FairQueue<oneshot::Sender<()>>> {
-        self.queue.lock().expect("no holder of this lock panics")
-    }
-
-    fn strained_at(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.strained_at
-            .lock()
-            .expect("no holder of this lock panics")
+        lock(&self.queue)
     }
 
     /// Admits what fits.
@@ -100,7 +67,7 @@ impl Share {
             // A receiver lives until its waiter has left the queue.
             let _ = waker.send(());
         }
-        self.waiting.set(queue.len() as f64);
+        self.waiting.set(queue.waiting() as f64);
     }
 }
 
@@ -137,46 +104,109 @@ impl Drop for Waiting<'_> {
 }
 
 pub(crate) struct Admission {
-    shares: [Arc<Share>; 3],
+    shares: [Arc<Share>; 4],
+    memory: Memory,
+    buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
 
 impl Admission {
-    pub(crate) fn new(metrics: Arc<Metrics>) -> Self {
-        let processors = std::thread::available_parallelism().map_or(1, |it| it.get());
+    pub(crate) fn new(metrics: Arc<Metrics>, memory: Memory) -> Self {
         let shares = Class::ALL.map(|class| {
-            let capacity = match class {
-                Class::Writes | Class::BulkWrites => WINDOW_BYTES,
-                // The other half is for everything else.
-                Class::RangeReads => processors.div_ceil(2) as u64,
-            };
             let (waiting, waited) = metrics.admission(class.name());
             Arc::new(Share {
-                queue: Mutex::new(FairQueue::new(capacity)),
-                strained_at: Mutex::default(),
+                queue: Mutex::new(FairQueue::new(0)),
+                strain: Mutex::default(),
                 waiting,
                 waited,
             })
         });
-        Self { shares, metrics }
+        let admission = Self {
+            shares,
+            memory,
+            buckets: Mutex::default(),
+            metrics,
+        };
+        admission.resize(Duration::ZERO);
+        admission
+    }
+
+    /// Fits the capacities to the distance between the servers.
+    fn resize(&self, round_trip: Duration) {
+        static PROCESSORS: std::sync::LazyLock<usize> = std::sync::LazyLock::new(|| {
+            std::thread::available_parallelism().map_or(1, |it| it.get())
+        });
+        for (class, share) in Class::ALL.iter().zip(&self.shares) {
+            let mut queue = share.lock();
+            queue.capacity = class.capacity(*PROCESSORS, round_trip);
+            share.dispatch(&mut queue);
+        }
+    }
+
+    /// Counts a client's request against its user's rate limit. The server's own have none.
+    pub(crate) fn check_rate(&self, state: &State, user: &str) -> Result<(), Refusal> {
+        let limits = &state.overload().rate_limits;
+        let Some(&per_second) = limits.get(user).filter(|_| ORIGIN.try_get().is_ok()) else {
+            return Ok(());
+        };
+        let mut buckets = lock(&self.buckets);
+        if !buckets.contains_key(user) {
+            buckets.retain(|user, _| limits.contains_key(user));
+        }
+        let bucket = buckets.entry(user.to_owned()).or_default();
+        bucket.take(clock::now(), per_second).map_err(|wait| {
+            self.metrics.refused_rate_limit.increment(1);
+            refusal(wait)
+        })
     }
 
     /// Waits until a command may go to the log. Keep the seat until it is applied.
     pub(crate) async fn admit_write(
         &self,
         user: &Principal,
-        WriteCost(class, cost): WriteCost,
+        WriteCost { class, cost, grows }: WriteCost,
     ) -> Result<Seat, Refusal> {
+        let refused_from = match class {
+            Class::BulkWrites => Pressure::Short,
+            _ => Pressure::Critical,
+        };
+        if grows && self.memory.pressure() >= refused_from {
+            return Err(self.refuse(class));
+        }
         self.admit(class, user, cost).await
     }
 
-    /// Waits until a read of many keys may run. Keep the seat until its answer is encoded.
+    /// Waits until a read of many keys or groups may run. Keep the seat until its answer is
+    /// encoded.
     pub(crate) async fn admit_read(&self, user: &Principal) -> Result<Seat, Refusal> {
-        let cost = Cost {
-            units: 1,
-            bytes: REQUEST_BYTES,
-        };
-        self.admit(Class::RangeReads, user, cost).await
+        self.admit(Class::RangeReads, user, Cost::READ).await
+    }
+
+    /// Refuses a read's large answer while memory is short.
+    pub(crate) fn check_answer(&self, bytes: usize) -> Result<(), Refusal> {
+        match bytes >= BULK_ANSWER_BYTES && self.memory.pressure() >= Pressure::Short {
+            true => Err(self.refuse(Class::RangeReads)),
+            false => Ok(()),
+        }
+    }
+
+    /// Waits until a watch may read old changes. It cannot be refused, so it lines up again, behind
+    /// those that can still finish in time.
+    pub(crate) async fn admit_catch_up(&self, user: &Principal) -> Seat {
+        loop {
+            if self.memory.pressure() < Pressure::Critical
+                && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
+            {
+                return seat;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    fn refuse(&self, class: Class) -> Refusal {
+        lock(&self.shares[class as usize].strain).note(clock::now(), None);
+        self.metrics.refused_overloaded.increment(1);
+        refusal(Duration::from_millis(100))
     }
 
     async fn admit(&self, class: Class, user: &Principal, cost: Cost) -> Result<Seat, Refusal> {
@@ -194,7 +224,8 @@ impl Admission {
             let (user, (waker, admitted)) = (user.clone(), oneshot::channel());
             let ticket = queue.push(Flow { user, address }, cost, waker);
             // Dropping a waker refuses its request.
-            while queue.shed(WAITING_BYTES_MAX).is_some() {}
+            let bytes_max = WAITING_BYTES_MAX.min(self.memory.limit().unwrap_or(u64::MAX) / 16);
+            while queue.shed(bytes_max).is_some() {}
             share.dispatch(&mut queue);
             Waiting {
                 share,
@@ -203,114 +234,55 @@ impl Admission {
                 admitted,
             }
         };
-        let (began, limit) = (
-            Instant::now(),
-            timeout.map_or(WAIT_MAX, |it| WAIT_MAX.min(it / 2)),
-        );
-        let outcome = tokio::time::timeout(limit, &mut waiting.admitted).await;
-        let (is_admitted, waited) = (outcome.is_ok_and(|it| it.is_ok()), began.elapsed());
+        let began = Instant::now();
+        let outcome = tokio::time::timeout(wait_limit(timeout), &mut waiting.admitted).await;
+        let waited = began.elapsed();
         share.waited.record(waited);
-        if waited >= WAIT_LONG || !is_admitted {
-            *share.strained_at() = Some(Instant::now());
+        if !outcome.is_ok_and(|it| it.is_ok()) {
+            return Err(self.refuse(class));
         }
-        if is_admitted {
-            return Ok(seat());
-        }
-        self.metrics.refused_overloaded.increment(1);
-        // Spread out, so that callers who were refused together do not return together.
-        let retry_after_ms = 100 + crate::clock::random_u64().unwrap_or(0) % 400;
-        Err(Refusal::Overloaded { retry_after_ms })
+        lock(&share.strain).note(clock::now(), Some(waited));
+        Ok(seat())
     }
 
-    /// Says which classes are overloaded, and whose requests wait most. `None` if none is.
-    pub(crate) fn overload(&self) -> Option<String> {
-        let (mut classes, mut backlogs) = (Vec::new(), BTreeMap::<Flow, usize>::new());
-        for (class, share) in Class::ALL.iter().zip(&self.shares) {
-            if share
-                .strained_at()
-                .is_some_and(|at| at.elapsed() < CALM_TIME)
-            {
-                classes.push(class.name().replace('_', " "));
-                for (flow, requests) in share.lock().backlogs() {
-                    *backlogs.entry(flow).or_default() += requests;
-                }
+    /// The callers with the most waiting requests, the heaviest first.
+    fn heaviest(&self) -> Vec<(Flow, usize)> {
+        let mut backlogs = BTreeMap::<Flow, usize>::new();
+        for share in &self.shares {
+            for (flow, requests) in share.lock().backlogs() {
+                *backlogs.entry(flow).or_default() += requests;
             }
         }
         let mut backlogs = Vec::from_iter(backlogs);
         backlogs.sort_by_key(|(_, requests)| std::cmp::Reverse(*requests));
-        let heaviest = backlogs
-            .iter()
-            .take(3)
-            .map(|(Flow { user, address }, requests)| {
-                let at = address.map_or_else(String::new, |it| format!(" at {it}"));
-                format!("; {requests} of {:?}{at}", user.as_str())
-            });
-        let heaviest: String = heaviest.collect();
-        (!classes.is_empty())
-            .then(|| format!("{} wait for their turn{heaviest}", classes.join(" and ")))
+        backlogs.truncate(HEAVIEST);
+        backlogs
     }
 
-    /// Fits the windows to the distance between the servers, and logs overload. Runs until dropped.
-    pub(crate) async fn follow_forever(self: Arc<Self>, peers: Arc<Peers>) {
-        let mut was_overloaded = false;
-        loop {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            let round_trips = peers.round_trips(Instant::now());
-            let farthest = round_trips.iter().map(|(_, it)| it.least).max();
-            let trips = farthest.unwrap_or_default().div_duration_f64(ROUND_TRIP) as u64;
-            for class in [Class::Writes, Class::BulkWrites] {
-                let share = &self.shares[class as usize];
-                let mut queue = share.lock();
-                queue.capacity = WINDOW_BYTES * trips.clamp(1, ROUND_TRIPS_MAX);
-                share.dispatch(&mut queue);
-            }
-            let overload = self.overload();
-            self.metrics.overloaded.set(u8::from(overload.is_some()));
-            match (
-                std::mem::replace(&mut was_overloaded, overload.is_some()),
-                overload,
-            ) {
-                (false, Some(why)) => tracing::warn!(why, "this server is overloaded"),
-                (true, None) => tracing::info!("the overload is over"),
-                _ => {}
-            }
+    /// Says which classes are overloaded, and whose requests wait most. `None` if none is.
+    pub(crate) fn overload(&self) -> Option<String> {
+        let (now, shares) = (clock::now(), Class::ALL.iter().zip(&self.shares));
+        let strained = shares.filter(|(_, it)| lock(&it.strain).is_overloaded(now));
+        let classes: Vec<_> = strained
+            .map(|(it, _)| it.name().replace('_', " "))
+            .collect();
+        if classes.is_empty() {
+            return None;
         }
+        let mut parts = vec![format!("{} wait or are refused", classes.join(" and "))];
+        parts.extend(self.memory.shortage());
+        for (Flow { user, address }, requests) in self.heaviest() {
+            let at = address.map_or_else(String::new, |it| format!(" at {it}"));
+            parts.push(format!("{requests} of {:?}{at}", user.as_str()));
+        }
+        Some(parts.join("; "))
     }
 }
 
-/// A command's class and cost.
-pub(crate) struct WriteCost(Class, Cost);
-
-impl WriteCost {
-    /// `None` for a vital command.
-    pub(crate) fn of(command: &Command, state: &State) -> Option<Self> {
-        // Answers to polls, and agents' reports, which their keep-alives depend on.
-        if let Command::Shards(ShardCommand::Report { .. })
-        | Command::ReportStep { .. }
-        | Command::Operations(
-            OperationCommand::Offer { .. } | OperationCommand::EndStep { .. },
-        ) = command
-        {
-            return None;
-        }
-        let size = command.size_bytes() as u64;
-        let (class, units) = match state.command_effort(command, BULK_EFFORT) {
-            BULK_EFFORT.. => (Class::BulkWrites, ROUND_TRIPS_MAX * WINDOW_BYTES),
-            _ if size >= BULK_BYTES => (Class::BulkWrites, size),
-            effort => (
-                Class::Writes,
-                size.max(WRITE_BYTES_MIN * effort as u64)
-                    .max(WRITE_BYTES_MIN),
-            ),
-        };
-        Some(Self(
-            class,
-            Cost {
-                units,
-                bytes: size + REQUEST_BYTES,
-            },
-        ))
-    }
+/// Retries are spread out, so that callers who were refused together do not return together.
+fn refusal(least: Duration) -> Refusal {
+    let retry_after_ms = least.as_millis() as u64 + clock::random_u64().unwrap_or(0) % 400;
+    Refusal::Overloaded { retry_after_ms }
 }
 
 #[cfg(test)]
@@ -320,7 +292,10 @@ mod tests {
     use super::*;
 
     fn start() -> (Admission, Principal) {
-        let admission = Admission::new(Arc::new(Metrics::new("1")));
+        let admission = Admission::new(
+            Arc::new(Metrics::new("1")),
+            Memory::with_limit(Some(1 << 30)),
+        );
         admission.shares[Class::RangeReads as usize].lock().capacity = 1;
         (admission, Principal::new("batch").unwrap())
     }
@@ -358,7 +333,27 @@ mod tests {
                 retry_after_ms: 100..500
             })
         ));
+        let strain = &admission.shares[Class::RangeReads as usize].strain;
+        lock(strain).note(clock::now() + Duration::from_secs(1), None);
         let why = admission.overload().unwrap();
-        assert_eq!(why, "range reads wait for their turn; 1 of \"batch\"");
+        assert_eq!(why, "range reads wait or are refused; 1 of \"batch\"");
+    }
+
+    #[tokio::test]
+    async fn short_memory_refuses_bulk_first_and_never_what_frees_it() {
+        let (admission, user) = start();
+        let passes = |class, grows| {
+            let cost = Cost::READ;
+            let admitted = admission.admit_write(&user, WriteCost { class, cost, grows });
+            admitted.now_or_never().unwrap().is_ok()
+        };
+        for (used_mib, bulk, small) in [(500, true, true), (750, false, true), (900, false, false)]
+        {
+            admission.memory.note(used_mib << 20);
+            assert_eq!(passes(Class::BulkWrites, true), bulk);
+            assert_eq!(admission.check_answer(BULK_ANSWER_BYTES).is_ok(), bulk);
+            assert_eq!(passes(Class::Writes, true), small);
+            assert!(passes(Class::BulkWrites, false) && admission.check_answer(1_000).is_ok());
+        }
     }
 }

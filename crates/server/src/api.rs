@@ -30,6 +30,7 @@ mod handlers;
 mod members;
 mod node_stream;
 mod operations;
+mod overload;
 mod proofs;
 mod record;
 mod refusal;
@@ -47,6 +48,7 @@ pub(crate) use operations::step_status;
 
 use self::convert::unexpected;
 use crate::access;
+use crate::admission::Seat;
 use crate::config::{ServerConfig, TimingConfig};
 use crate::contact::Contact;
 use crate::membership::Known;
@@ -300,9 +302,21 @@ impl ApiState {
         action: Action,
         on: Option<&str>,
     ) -> Result<Arc<Version>, ApiError> {
+        let user = caller.principal.as_str();
+        let rate = (self.calls.admission).check_rate(&self.publisher.version().state, user);
+        rate.map_err(refusal::of)?;
         let version = self.version_at(freshness).await?;
         access::allow(&version.state, &caller.principal, action, on)?;
         Ok(version)
+    }
+
+    /// Waits for the turn of a read that visits many groups.
+    async fn admit_list(&self, caller: &Caller) -> Result<Seat, ApiError> {
+        let admitted = self.calls.admission.admit_read(&caller.principal).await;
+        let seat = admitted.map_err(refusal::of)?;
+        // The read never waits, so without this the next ones would not meet a taken seat.
+        tokio::task::yield_now().await;
+        Ok(seat)
     }
 
     /// Checks the right to change what is not part of the state.

@@ -28,6 +28,7 @@ mod election;
 mod errors;
 mod gate;
 mod gateway;
+mod group_history;
 mod kv;
 mod lease;
 mod lease_ids;
@@ -54,6 +55,7 @@ pub(crate) use compaction::compact_forever;
 pub(crate) use errors::{not_served, of_auth as refused_by_auth};
 pub(crate) use gate::Gate;
 pub use gateway::json_paths;
+pub(crate) use group_history::trim_group_history_forever;
 pub(crate) use maintenance::alarm_name;
 
 /// The version of etcd whose API this is. Clients ask for it before they use a feature.

@@ -25,6 +25,7 @@ mod probes;
 mod publish;
 mod record;
 mod server;
+mod slow_leader;
 mod stop;
 mod threads;
 mod tls;

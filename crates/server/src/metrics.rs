@@ -3,6 +3,8 @@
 
 mod process;
 
+pub(crate) use process::resident_bytes;
+
 use metrics::{
     Counter, Gauge, Histogram, Key, KeyName, Label, Level, Metadata, Recorder, SharedString, Unit,
 };
@@ -53,6 +55,12 @@ pub(crate) struct Metrics {
     pub(crate) keep_alives: Counter,
     pub(crate) reads: Counter,
     pub(crate) overloaded: Gauge,
+    pub(crate) degraded: Gauge,
+    pub(crate) mode_pinned: Gauge,
+    pub(crate) memory_limit_bytes: Gauge,
+    pub(crate) own_delay_seconds: Gauge,
+    pub(crate) run_queue_ratio: Gauge,
+    pub(crate) refused_rate_limit: Counter,
     pub(crate) refused_overloaded: Counter,
     pub(crate) refused_no_leader: Counter,
     pub(crate) unknown_outcomes: Counter,
@@ -299,6 +307,27 @@ impl Metrics {
                 "quorate_overloaded",
                 "1 while requests wait long for admission at this server, or are refused.",
             ),
+            degraded: gauge(
+                "quorate_degraded",
+                "1 while rebalancing, spreading and operations wait.",
+            ),
+            mode_pinned: gauge(
+                "quorate_mode_pinned",
+                "1 while an operator has fixed the mode.",
+            ),
+            memory_limit_bytes: gauge(
+                "quorate_memory_limit_bytes",
+                "The memory limit of this server's cgroup; 0 without one.",
+            ),
+            own_delay_seconds: gauge(
+                "quorate_own_delay_seconds",
+                "How long this server typically waits to be woken, and for a sync.",
+            ),
+            run_queue_ratio: gauge(
+                "quorate_step_run_queue_ratio",
+                "The share of time in which the step thread waited for a processor.",
+            ),
+            refused_rate_limit: refused("rate_limit"),
             refused_overloaded: refused("overloaded"),
             refused_no_leader: refused("no_leader"),
             unknown_outcomes: counter(
@@ -451,6 +480,15 @@ impl Metrics {
         )
     }
 
+    /// The waiting requests of a user who is among an overload's heaviest callers.
+    pub(crate) fn heaviest_caller(&self, user: &str) -> Gauge {
+        let name = "quorate_overload_caller_items";
+        let help = "Waiting requests of the heaviest callers during an overload, by user.";
+        self.recorder.describe_gauge(name.into(), None, help.into());
+        let key = Key::from_parts(name, vec![Label::new("user", user.to_owned())]);
+        self.recorder.register_gauge(&key, &METADATA)
+    }
+
     pub(crate) fn set_groups(&self, phase: &'static str, count: usize) {
         let key = Key::from_parts("quorate_groups", vec![Label::new("phase", phase)]);
         self.recorder
@@ -485,10 +523,11 @@ impl Metrics {
 fn reason_label(reason: &'static str) -> &'static [Label] {
     static OVERLOADED: [Label; 1] = [Label::from_static_parts("reason", "overloaded")];
     static NO_LEADER: [Label; 1] = [Label::from_static_parts("reason", "no_leader")];
-    if reason == "overloaded" {
-        &OVERLOADED
-    } else {
-        &NO_LEADER
+    static RATE_LIMIT: [Label; 1] = [Label::from_static_parts("reason", "rate_limit")];
+    match reason {
+        "overloaded" => &OVERLOADED,
+        "rate_limit" => &RATE_LIMIT,
+        _ => &NO_LEADER,
     }
 }
 

@@ -218,6 +218,10 @@ async fn metrics(State(web): State<Web>) -> Response {
     metrics.shards_under_replicated.set(shards.under_replicated);
     metrics.shards_stuck.set(shards.stuck);
     let operations = crate::operation_watch::OperationHealth::of(&version.state);
+    let overload = version.state.overload();
+    let is_degraded = overload.mode() == quorate_types::ClusterMode::Degraded;
+    metrics.degraded.set(u8::from(is_degraded));
+    metrics.mode_pinned.set(u8::from(overload.pin.is_some()));
     metrics.operations_running.set(operations.running);
     metrics.operations_paused.set(operations.paused);
     metrics.agents_missing.set(operations.agents_missing);

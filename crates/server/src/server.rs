@@ -14,6 +14,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::admission::Admission;
+use crate::admission::memory::{self, Memory};
 use crate::api::{ApiState, Calls, TlsPorts, ttl_ms_min_safe};
 use crate::config::{ConfigError, ServerConfig};
 use crate::contact::{self, Contact};
@@ -385,15 +386,16 @@ fn start(
         publisher: Arc::clone(&publisher),
         peers: Arc::clone(&peers),
     });
+    let memory = Memory::with_limit(memory::cgroup_limit());
+    let admission = Arc::new(Admission::new(Arc::clone(&metrics), memory));
     let kv_hub = KvHub::new(
+        Arc::clone(&admission),
         Arc::clone(&publisher),
         Arc::clone(&metrics),
         config.key_space.watch_progress_notify_interval,
     );
     let (node_hub, dispatching) = NodeHub::new(Arc::clone(&publisher));
     runtime.spawn(dispatching);
-    let admission = Arc::new(Admission::new(Arc::clone(&metrics)));
-    runtime.spawn(Arc::clone(&admission).follow_forever(Arc::clone(&peers)));
     let api = Arc::new(ApiState {
         cluster: config.cluster_id(),
         own,
@@ -488,7 +490,10 @@ fn start(
     let client = into_tokio(listeners.client).map_err(StartError::System)?;
     runtime.spawn(kv_hub.dispatch_forever());
     runtime.spawn(contact::follow_forever(Arc::clone(&api)));
+    runtime.spawn(crate::admission::report::follow_forever(Arc::clone(&api)));
+    runtime.spawn(crate::slow_leader::follow_forever(Arc::clone(&api)));
     let etcd = Etcd::new(Arc::clone(&api), &config.key_space);
+    runtime.spawn(etcd::trim_group_history_forever(etcd.clone()));
     runtime.spawn(etcd::compact_forever(
         etcd.clone(),
         config.key_space.auto_compaction,

@@ -17,6 +17,7 @@ mod connection;
 mod elections;
 pub mod faults;
 pub mod fleet;
+pub mod floods;
 mod forger;
 pub mod key_watch;
 mod large;

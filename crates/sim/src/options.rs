@@ -54,6 +54,9 @@ pub struct Options {
     /// Run operations over nodes whose real health is hidden, around a backbone that never fails.
     #[arg(long, conflicts_with_all = ["scenario", "stores"])]
     pub fleet: bool,
+    /// Run floods against the rules of admission, in front of one log of limited speed.
+    #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet"])]
+    pub floods: bool,
     /// Run a named scenario instead of random worlds (`all`: every one; `list`: their names).
     #[arg(long, value_name = "NAME", value_parser = scenario)]
     pub scenario: Option<String>,

@@ -90,6 +90,19 @@ pub(crate) fn sentence(message: &M) -> String {
         }
         M::PolicyOfSet => "its policy is that of its set; use `quorate shards change`".into(),
         M::AcceptLoss { name } => format!("accept the loss of writes in {name:?}"),
+        M::ServerOverloaded { server, why } => format!("server {server} is overloaded: {why}"),
+        M::OverloadOver { server } => format!("the overload of server {server} is over"),
+        M::PinMode { mode: Some(mode) } => format!("pin the mode `{mode}`"),
+        M::PinMode { mode: None } => "let the mode follow the load".into(),
+        M::LimitRate {
+            user,
+            per_second: 0,
+        } => format!("remove the rate limit of {user:?}"),
+        M::LimitRate { user, per_second } => {
+            format!("limit {user:?} to {per_second} requests a second")
+        }
+        M::NoRoomToLead => "no node of it could lead the new half: uncordon one, or raise its \
+            `max_tenures`".into(),
         M::ReleaseName { node } => format!("release the name {node:?}"),
         M::InStep => "a step of an operation needs it to follow".into(),
         M::InOperation { operation } => format!("operation {operation} works on its data; wait for its end, or cancel it"),
@@ -302,6 +315,7 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::NodesPerLabel => "the number of nodes for each value of a label",
         Quantity::StepArguments => "the arguments of a step",
         Quantity::Operations => "the operations under way",
+        Quantity::RateLimits => "the users with a rate limit",
         Quantity::Canaries => "the canary steps",
         Quantity::StepDelay => "the delay between steps in ms",
         Quantity::WaitMax => "the longest wait for progress in ms",

@@ -79,6 +79,7 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::ReplicasStillLoad
         | M::SetRestored
         | M::NoLossToAccept
+        | M::NoRoomToLead
         | M::PolicyOfSet
         | M::InStep
         | M::InOperation { .. }
@@ -96,6 +97,10 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::ForgetAgent { .. }
         | M::OperationCancelled { .. }
         | M::OperationEndedWithSkips { .. }
+        | M::ServerOverloaded { .. }
+        | M::OverloadOver { .. }
+        | M::PinMode { .. }
+        | M::LimitRate { .. }
         | M::AcceptLoss { .. }
         | M::ReleaseName { .. } => String::new(),
         M::SingleSlot => "it has a single slot".into(),
@@ -297,6 +302,7 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::Operations => "the operations under way",
         // Level 2 never makes these.
         Quantity::Canaries
+        | Quantity::RateLimits
         | Quantity::StepDelay
         | Quantity::WaitMax
         | Quantity::WindowDays

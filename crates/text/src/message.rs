@@ -3,9 +3,9 @@
 #![expect(missing_docs, reason = "`english` says what each variant means")]
 
 use quorate_types::{
-    AccessGrant, Action, ApprovalRule, ChangeNumber, GroupName, NodeAdmission, NodeName,
-    OperationNumber, OperationOrder, Principal, ReplicaId, RequestId, SessionId, SessionKey,
-    TransferMode,
+    AccessGrant, Action, ApprovalRule, ChangeNumber, ClusterMode, GroupName, NodeAdmission,
+    NodeName, OperationNumber, OperationOrder, Principal, ReplicaId, RequestId, SessionId,
+    SessionKey, TransferMode,
 };
 use serde::{Deserialize, Serialize};
 
@@ -392,6 +392,21 @@ pub enum Message {
         undoes: bool,
         skipped: usize,
     },
+    ServerOverloaded {
+        server: ReplicaId,
+        why: String,
+    },
+    OverloadOver {
+        server: ReplicaId,
+    },
+    PinMode {
+        mode: Option<ClusterMode>,
+    },
+    LimitRate {
+        user: Principal,
+        per_second: u32,
+    },
+    NoRoomToLead,
 }
 
 /// How an attempt at a step of an operation ended.
@@ -461,4 +476,5 @@ pub enum Quantity {
     WindowDays,
     WindowOpening,
     WindowLength,
+    RateLimits,
 }

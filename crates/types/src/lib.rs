@@ -4,6 +4,7 @@
 //! Deliberately absent: any protocol logic, any I/O.
 
 mod access;
+mod mode;
 mod name;
 mod number;
 mod operation;
@@ -16,6 +17,7 @@ mod tenure;
 mod time;
 
 pub use access::{AccessGrant, AccessRole, Action, ApprovalRule};
+pub use mode::ClusterMode;
 pub use name::{GroupName, NAME_BYTES_MAX, NameError, NodeName, Principal};
 pub use number::{
     ChangeNumber, ClusterEpoch, ClusterId, ConfigEpoch, ContractVersion, DataId, DirectiveSeq,

@@ -7,6 +7,7 @@ mod extensible;
 mod group;
 mod operation;
 mod operation_details;
+mod overload;
 mod proof;
 mod record;
 mod replica;
@@ -48,6 +49,7 @@ pub use operation_details::{
     AgentDetail, AgentOrder, AgentOrders, CancelOperation, EndStep, ExcludeNode, ForgetAgent,
     OfferAgent, OperationDetail, OperationDetails, StartPacedOperation, StepDetail,
 };
+pub use overload::{GetOverload, LimitRate, OverloadView, PinMode};
 pub use proof::{ListKeys, ProveTenure, SignedProof};
 pub use quorate_record::{Hash, Subject};
 pub use record::{ProveRecord, ProvenRecord, ReadRecord, RecordPage, RecordProof};
@@ -333,6 +335,28 @@ pub trait Api: Send + Sync + 'static {
     /// Frees the name of a node and of its agent.
     async fn release_name(&self, _caller: Caller, _request: ReleaseName) -> Result<Done, ApiError> {
         Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// The mode and the rate limits.
+    async fn get_overload(
+        &self,
+        _caller: Caller,
+        _request: GetOverload,
+    ) -> Result<OverloadView, ApiError> {
+        Err(ApiError::invalid(
+            "this server has no modes and rate limits",
+        ))
+    }
+    /// Fixes the mode, or lets it follow the load.
+    async fn pin_mode(&self, _caller: Caller, _request: PinMode) -> Result<Done, ApiError> {
+        Err(ApiError::invalid(
+            "this server has no modes and rate limits",
+        ))
+    }
+    /// Sets or removes a user's rate limit.
+    async fn limit_rate(&self, _caller: Caller, _request: LimitRate) -> Result<Done, ApiError> {
+        Err(ApiError::invalid(
+            "this server has no modes and rate limits",
+        ))
     }
     /// Starts an operation with pacing.
     async fn start_paced_operation(

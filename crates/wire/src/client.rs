@@ -12,16 +12,16 @@ use crate::api::{
     AbortTransfer, AcceptLoss, AccessList, AdmitNode, AgentOrders, ApiError, ApiErrorKind,
     ApiStream, BlockedList, CancelOperation, ChangeAccess, ChangeList, ChangeMembers, Contract,
     CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, Done, EndStep, ExcludeNode,
-    ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup, GroupDetail,
-    GroupPage, HostReplicas, HostShards, ListAccess, ListBlocked, ListChanges, ListGroups,
-    ListKeys, ListOperations, ListShards, MESSAGE_BYTES_MAX, Membership, Moving,
-    NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails,
-    OperationList, OperationStarted, PageShards, ProveRecord, ProveTenure, ReadRecord, Rebalance,
-    RecordPage, RecordProof, ReleaseName, ReportReplicas, ReportStep, RequestDone, RevokeSession,
-    RouteUpdate, ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof,
-    StartOperation, StartPacedOperation, SteerOperation, SteerShards, StepOrders, TakeShards,
-    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem,
-    WatchRoutes,
+    ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup, GetOverload,
+    GroupDetail, GroupPage, HostReplicas, HostShards, LimitRate, ListAccess, ListBlocked,
+    ListChanges, ListGroups, ListKeys, ListOperations, ListShards, MESSAGE_BYTES_MAX, Membership,
+    Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps,
+    OperationDetails, OperationList, OperationStarted, OverloadView, PageShards, PinMode,
+    ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage, RecordProof, ReleaseName,
+    ReportReplicas, ReportStep, RequestDone, RevokeSession, RouteUpdate, ServerStatus, SessionDown,
+    ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
+    SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup, TransferLeader,
+    UpdateGroup, Warning, WatchGroups, WatchItem, WatchRoutes,
 };
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
@@ -106,11 +106,21 @@ macro_rules! unary {
         /// # Errors
         /// [`ApiError`]: its kind says what to do, and whether the call may have been applied.
         pub async fn $method(&self, request: $request, timeout: Duration) -> Result<$answer, ApiError> {
-            let request = self.request(request.into(), timeout);
+            let request = self.request(within_limit(request.into())?, timeout);
             let answer = self.inner.clone().$method(request).await.map_err(|status| error_of(&status))?;
             <$answer>::try_from(answer.into_inner()).map_err(|why| bad_answer(&why))
         }
     };
+}
+
+/// gRPC would break off a larger request halfway, which leaves its outcome unknown.
+fn within_limit<M: prost::Message>(message: M) -> Result<M, ApiError> {
+    match message.encoded_len() {
+        ..=MESSAGE_BYTES_MAX => Ok(message),
+        bytes => Err(ApiError::invalid(format!(
+            "the request has {bytes} bytes, and the limit is {MESSAGE_BYTES_MAX}: send it in parts"
+        ))),
+    }
 }
 
 impl ApiClient {
@@ -416,6 +426,18 @@ impl ApiClient {
     unary! {
         /// Frees the name of a node and of its agent.
         release_name(ReleaseName) -> Done
+    }
+    unary! {
+        /// The mode and the rate limits.
+        get_overload(GetOverload) -> OverloadView
+    }
+    unary! {
+        /// Fixes the mode, or lets it follow the load.
+        pin_mode(PinMode) -> Done
+    }
+    unary! {
+        /// Sets or removes a user's rate limit.
+        limit_rate(LimitRate) -> Done
     }
     unary! {
         /// Starts an operation with pacing.

@@ -7,6 +7,7 @@ mod error;
 mod group;
 mod operation;
 mod operation_details;
+mod overload;
 mod proof;
 mod record;
 mod replica;

@@ -447,6 +447,27 @@ impl Quorate for Service {
         unary!(self, request, release_name)
     }
 
+    async fn get_overload(
+        &self,
+        request: Request<proto::GetOverloadRequest>,
+    ) -> Answer<proto::GetOverloadReply> {
+        unary!(self, request, get_overload)
+    }
+
+    async fn pin_mode(
+        &self,
+        request: Request<proto::PinModeRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, pin_mode)
+    }
+
+    async fn limit_rate(
+        &self,
+        request: Request<proto::LimitRateRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, limit_rate)
+    }
+
     async fn start_paced_operation(
         &self,
         request: Request<proto::StartPacedOperationRequest>,

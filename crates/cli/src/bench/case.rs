@@ -29,6 +29,8 @@ pub(crate) enum Flood {
     Small,
     Txn,
     Read,
+    Watch,
+    List,
 }
 
 /// An operation that workers repeat.
@@ -43,7 +45,7 @@ pub(crate) enum Operation {
     Revoke,
 }
 
-const NAMES: [(&str, Work); 20] = [
+const NAMES: [(&str, Work); 22] = [
     ("put", Work::Repeat(Operation::Put)),
     ("range", Work::Repeat(Operation::Range)),
     ("serializable", Work::Repeat(Operation::Serializable)),
@@ -64,6 +66,8 @@ const NAMES: [(&str, Work); 20] = [
     ("flood-small", Work::Flood(Flood::Small)),
     ("flood-txn", Work::Flood(Flood::Txn)),
     ("flood-read", Work::Flood(Flood::Read)),
+    ("flood-watch", Work::Flood(Flood::Watch)),
+    ("flood-list", Work::Flood(Flood::List)),
 ];
 
 impl Work {
@@ -77,6 +81,7 @@ impl Work {
                 | Self::Leave
                 | Self::LoseZone
                 | Self::Moves
+                | Self::Flood(Flood::List)
         )
     }
 
@@ -89,6 +94,8 @@ impl Work {
             Self::Flood(Flood::Large) => (500, 10_000),
             Self::Flood(Flood::Txn) => (200, 10_000),
             Self::Flood(Flood::Read) => (100, 10_000),
+            Self::Flood(Flood::Watch) => (300, 10_000),
+            Self::Flood(Flood::List) => (1_000, 10_000),
             Self::Failover => (3, 100),
             _ => (128, 10_000),
         }

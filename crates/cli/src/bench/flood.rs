@@ -11,12 +11,14 @@ use tokio::task::JoinSet;
 
 use super::bystander::Bystander;
 use super::case::{Case, Flood};
+use super::groups;
 use super::light::{Connection, Method, Refused};
 use super::load::{Settings, connect, methods};
 use super::outcome::{Outcome, Samples};
 use super::usage::Usage;
 
 const KEYS: usize = 40_000;
+const GROUPS: usize = 1_000;
 /// The most operations in one transaction.
 const BATCH: usize = 128;
 const LARGE_BYTES: usize = 200_000;
@@ -85,12 +87,61 @@ fn txn(requests: impl IntoIterator<Item = pb::request_op::Request>) -> pb::TxnRe
     }
 }
 
+/// What all requests of a flood need to know.
+#[derive(Clone, Copy)]
+struct Load {
+    settings: Settings,
+    /// The revision of the first of the keys.
+    filled_from: i64,
+}
+
+/// `ListGroupsRequest`, for a full page.
+#[derive(prost::Message)]
+struct ListGroups {
+    #[prost(string, tag = "2")]
+    prefix: String,
+}
+
+/// `WatchResponse`, with events that are only counted.
+#[derive(prost::Message)]
+struct Events {
+    #[prost(bool, tag = "4")]
+    canceled: bool,
+    #[prost(message, repeated, tag = "11")]
+    events: Vec<()>,
+}
+
+/// Watches until the creation of each key has arrived.
+async fn watch_all(method: &Method, start_revision: i64) -> Result<(), Refused> {
+    let pb::RangeRequest { key, range_end, .. } = all_keys();
+    let create = pb::WatchCreateRequest {
+        key,
+        range_end,
+        start_revision,
+        ..Default::default()
+    };
+    let request = pb::WatchRequest {
+        request_union: Some(pb::watch_request::RequestUnion::CreateRequest(create)),
+    };
+    let ((_up, mut down), mut count) = (method.stream(&request).await?, 0);
+    while count < KEYS {
+        let told = down.next::<Events>().await?.filter(|it| !it.canceled);
+        count += told
+            .ok_or_else(|| Refused("the watch ended".into()))?
+            .events
+            .len();
+    }
+    Ok(())
+}
+
 impl Flood {
     fn method(self) -> &'static str {
         match self {
             Self::Large | Self::Small => "etcdserverpb.KV/Put",
             Self::Txn => "etcdserverpb.KV/Txn",
             Self::Read => "etcdserverpb.KV/Range",
+            Self::Watch => "etcdserverpb.Watch/Watch",
+            Self::List => "quorate.v1.Quorate/ListGroups",
         }
     }
 
@@ -98,18 +149,29 @@ impl Flood {
     fn light_count(self) -> usize {
         match self {
             Self::Small => 128,
-            Self::Large | Self::Txn | Self::Read => 6,
+            _ => 6,
         }
     }
 
     /// Sends one request. Its answer is not decoded, to leave the processors to the servers.
-    async fn send(self, method: &Method, worker: usize, size: usize) -> Result<(), Refused> {
+    async fn send(self, method: &Method, worker: usize, load: Load) -> Result<(), Refused> {
         use pb::request_op::Request::{RequestPut, RequestRange};
-        let key = format!("bench/written/{}", worker % 100);
+        let (key, size) = (
+            format!("bench/written/{}", worker % 100),
+            load.settings.size,
+        );
         match self {
             Self::Large => method.call(&put(key, LARGE_BYTES)).await,
             Self::Small => method.call(&put(key, size)).await,
             Self::Read => method.call(&all_keys()).await,
+            Self::Watch => {
+                let watching = tokio::time::timeout(DEADLINE, watch_all(method, load.filled_from));
+                (watching.await).unwrap_or_else(|_| Err(Refused("the watch was too slow".into())))
+            }
+            Self::List => {
+                let prefix = groups::PREFIX.to_owned();
+                method.call(&ListGroups { prefix }).await
+            }
             Self::Txn => {
                 let newest = pb::RangeRequest {
                     limit: 1,
@@ -124,12 +186,8 @@ impl Flood {
     }
 
     /// Keeps `count` requests under way, on connections of their own. Counts what ends in time.
-    async fn run(
-        self,
-        endpoints: &[String],
-        count: usize,
-        settings: Settings,
-    ) -> anyhow::Result<Samples> {
+    async fn run(self, endpoints: &[String], count: usize, load: Load) -> anyhow::Result<Samples> {
+        let settings = load.settings;
         let methods = methods(&connect(endpoints).await?, self.method());
         let begin = Instant::now() + settings.time / 5;
         let (end, mut workers) = (begin + settings.time, JoinSet::new());
@@ -141,7 +199,7 @@ impl Flood {
                 let mut samples = Samples::default();
                 while Instant::now() < end {
                     let asked = Instant::now();
-                    match self.send(&method, worker, settings.size).await {
+                    match self.send(&method, worker, load).await {
                         Ok(()) if (begin..end).contains(&Instant::now()) => {
                             samples.note(asked.elapsed());
                         }
@@ -247,19 +305,26 @@ pub(super) async fn measure(
     let connections = connect(endpoints).await?;
     await_calm(&connections).await?;
     let fill = connections[0].method("etcdserverpb.KV/Txn");
+    let mut filled_from = None;
     for first in (0..KEYS).step_by(BATCH) {
         let keys = (first..KEYS.min(first + BATCH)).map(|it| format!("bench/flood/{it:05}"));
         let puts = keys.map(|key| pb::request_op::Request::RequestPut(put(key, settings.size)));
-        fill.call::<()>(&txn(puts)).await?;
+        let answer: pb::TxnResponse = fill.call(&txn(puts)).await?;
+        filled_from = filled_from.or(answer.header.map(|it| it.revision));
+    }
+    let load = |time| Load {
+        settings: Settings { time, ..settings },
+        filled_from: filled_from.unwrap_or(1),
+    };
+    let listed = groups::names(0..if flood == Flood::List { GROUPS } else { 0 });
+    let client = groups::connect(endpoints)?;
+    if !listed.is_empty() {
+        groups::create(&client, &listed).await?;
     }
     let measuring = async {
         let time = settings.time.min(Duration::from_secs(5));
         let light = flood
-            .run(
-                endpoints,
-                flood.light_count(),
-                Settings { time, ..settings },
-            )
+            .run(endpoints, flood.light_count(), load(time))
             .await?;
         ensure!(
             !light.is_empty(),
@@ -273,7 +338,7 @@ pub(super) async fn measure(
         let observing = tokio::task::spawn_blocking(move || observe(&observed, ready, ebbed));
         // If it fails instead, its error is returned below.
         let _ = is_ready.await;
-        let samples = flood.run(endpoints, case.count, settings).await;
+        let samples = flood.run(endpoints, case.count, load(settings.time)).await;
         drop(ebbing);
         let strain = observing.await??;
         let samples = samples?;
@@ -288,10 +353,12 @@ pub(super) async fn measure(
         });
         Ok(outcome)
     };
-    tokio::select! {
+    let outcome = tokio::select! {
         outcome = measuring => outcome,
         never = compact_forever(&connections[0]), if flood == Flood::Large => match never {},
-    }
+    };
+    groups::delete(&client, listed).await?;
+    outcome
 }
 
 /// Drops the history once a second, or large values would fill the quota.

@@ -40,7 +40,7 @@ pub(super) static NODES: LazyLock<Runtime> =
     LazyLock::new(|| Runtime::new().expect("threads can be started"));
 
 /// The names of these groups.
-fn names(numbers: Range<usize>) -> Vec<GroupName> {
+pub(super) fn names(numbers: Range<usize>) -> Vec<GroupName> {
     numbers
         .map(|n| GroupName::new(&format!("{PREFIX}/{n:07}")).expect("the name is valid"))
         .collect()
@@ -300,7 +300,7 @@ pub(super) async fn hear(
     heard.context("wait until all groups are led")?
 }
 
-async fn create(client: &Client, groups: &[GroupName]) -> anyhow::Result<()> {
+pub(super) async fn create(client: &Client, groups: &[GroupName]) -> anyhow::Result<()> {
     // No group may move to even out the load while it is measured.
     let spec = GroupSpec {
         spread: false,
@@ -310,7 +310,7 @@ async fn create(client: &Client, groups: &[GroupName]) -> anyhow::Result<()> {
     Ok(client.create_missing_groups(groups.collect()).await?)
 }
 
-async fn delete(client: &Client, groups: Vec<GroupName>) -> anyhow::Result<()> {
+pub(super) async fn delete(client: &Client, groups: Vec<GroupName>) -> anyhow::Result<()> {
     let mut deleting = JoinSet::new();
     for group in groups {
         if deleting.len() == DELETED_AT_ONCE {

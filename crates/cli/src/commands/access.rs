@@ -128,7 +128,7 @@ impl RoleArgs {
     }
 }
 
-fn user(name: &str) -> anyhow::Result<Principal> {
+pub(super) fn user(name: &str) -> anyhow::Result<Principal> {
     Principal::new(name).map_err(|error| Failure::usage(format!("user `{name}`: {error}")).into())
 }
 

@@ -144,7 +144,7 @@ fn a_flood_waits_its_turn_and_is_named_by_status() {
     eventually("status names the flood", || {
         let status = cluster.run(&["status"]);
         let said = status.out + &status.err;
-        (said.contains("bulk writes wait for their turn; ") && said.contains("at 127.0.0.1:"))
+        (said.contains("bulk writes wait or are refused; ") && said.contains("at 127.0.0.1:"))
             .then_some(())
     });
     let outcome: Value =

@@ -71,7 +71,7 @@ impl Watched {
     }
 }
 
-fn metrics(cluster: &Cluster, name: &str) -> Vec<u64> {
+pub(crate) fn metrics(cluster: &Cluster, name: &str) -> Vec<u64> {
     let value = |endpoint: String| {
         let mut stream = TcpStream::connect(endpoint.trim_start_matches("http://")).unwrap();
         stream

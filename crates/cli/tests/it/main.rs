@@ -33,6 +33,7 @@ mod members;
 mod nodes;
 mod op;
 mod op_redis;
+mod overload;
 mod proof;
 mod queues;
 mod recover;

@@ -4,14 +4,15 @@
 use quorate_codec::{decode_snapshot, encode_snapshot};
 use quorate_coord::{
     AccessChange, Command, Envelope, NameCommand, OperationAction, OperationActionKind,
-    OperationCommand, Outcome, ReplicaStep, Reply, RequestKey, SetStep, ShardAction, ShardCommand,
-    State,
+    OperationCommand, Outcome, OverloadCommand, ReplicaStep, Reply, RequestKey, SetStep,
+    ShardAction, ShardCommand, State,
 };
 use quorate_types::{
-    ClusterTime, ContenderSpec, DataId, DataPosition, FeatureLevel, FencingToken, GroupName,
-    MaintenanceWindow, NodeHealth, NodeName, OperationNumber, OperationOrder, OperationPacing,
-    PollAnswer, ReplicaReport, RequestId, Revision, SessionId, SessionKey, ShardId, ShardKey,
-    ShardOrder, ShardSpec, StepOutcome, StepReport, TenureId, TenureNumber,
+    ClusterMode, ClusterTime, ContenderSpec, DataId, DataPosition, FeatureLevel, FencingToken,
+    GroupName, MaintenanceWindow, NodeHealth, NodeName, OperationNumber, OperationOrder,
+    OperationPacing, PollAnswer, Principal, ReplicaId, ReplicaReport, RequestId, Revision,
+    SessionId, SessionKey, ShardId, ShardKey, ShardOrder, ShardSpec, StepOutcome, StepReport,
+    TenureId, TenureNumber,
 };
 
 use crate::commands::envelope;
@@ -111,6 +112,27 @@ pub(crate) fn commands() -> Vec<Command> {
             seen: Revision(9),
         }),
         Command::Names(NameCommand::Release { node: node().name }),
+        Command::Overload(OverloadCommand::Begin {
+            server: ReplicaId(2),
+            why: "writes".into(),
+        }),
+        Command::Overload(OverloadCommand::Renew {
+            server: ReplicaId(2),
+            why: "reads".into(),
+        }),
+        Command::Overload(OverloadCommand::End {
+            server: ReplicaId(2),
+        }),
+        Command::Overload(OverloadCommand::SlowLeader {
+            server: ReplicaId(1),
+            delay_us: 30_000,
+        }),
+        Command::Overload(OverloadCommand::Pin(Some(ClusterMode::Degraded))),
+        Command::Overload(OverloadCommand::Pin(Some(ClusterMode::Normal))),
+        Command::Overload(OverloadCommand::LimitRate {
+            user: Principal::new("batch").unwrap(),
+            per_second: 50,
+        }),
         operation_action(OperationActionKind::Heard(5, session.id)),
         operation_action(OperationActionKind::PauseAfterCanary),
         operation_action(OperationActionKind::PauseStalled),

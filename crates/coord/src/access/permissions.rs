@@ -28,6 +28,7 @@ impl Command {
             Self::Shards(command) => command.needs(),
             Self::Operations(command) => command.needs(),
             Self::Names(command) => command.needs(),
+            Self::Overload(command) => command.needs(),
             Self::OpenSession { .. } => Needs::Contend,
             Self::CloseSession { session }
             | Self::Contend { session, .. }

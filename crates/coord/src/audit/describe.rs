@@ -113,6 +113,9 @@ impl Command {
             Self::Operations(command) => command
                 .audit()
                 .map_or(Message::OtherChange, |(what, _)| what),
+            Self::Overload(command) => command
+                .audit()
+                .map_or(Message::OtherChange, |(what, _)| what),
             Self::Names(command) => command
                 .audit()
                 .map_or(Message::OtherChange, |(what, _)| what),

@@ -75,6 +75,7 @@ impl State {
             Command::Shards(command) => command.effort(self),
             Command::Operations(command) => command.effort(self),
             Command::Names(command) => command.effort(self),
+            Command::Overload(command) => command.effort(self),
             Command::OpenSession { .. }
             | Command::UpdateGroup { .. }
             | Command::DeleteGroup { .. }

@@ -174,6 +174,7 @@ impl Command {
             Command::Shards(command) => command.size_bytes(),
             Command::Operations(command) => command.size_bytes(),
             Command::Names(command) => command.size_bytes(),
+            Command::Overload(command) => command.size_bytes(),
             Command::MemberKeys { keys } => keys.len() * 40,
             Command::Elected { votes, .. } => votes.len() * 72,
             Command::CloseSession { .. }

@@ -113,7 +113,7 @@ enum Movable {
 impl State {
     /// When spreading or the walk needs the next entry.
     pub(crate) fn balance_deadline(&self) -> Option<ClusterTime> {
-        let has_slot = self.groups.derived.spreading < SPREAD_DRAINS_MAX;
+        let has_slot = self.groups.derived.spreading < SPREAD_DRAINS_MAX && !self.is_degraded();
         let is_waiting = self.groups.balance.active || !self.groups.derived.preempting.is_empty();
         if self.groups.sweep.cursor.is_some() || has_slot && is_waiting {
             return Some(self.cluster_time);
@@ -155,6 +155,9 @@ impl State {
         {
             self.groups.balance.due = None;
             self.groups.balance.trigger();
+        }
+        if self.is_degraded() {
+            return;
         }
         self.run_preempting(cx);
         if !self.groups.balance.active || self.groups.derived.spreading >= SPREAD_DRAINS_MAX {
@@ -228,7 +231,10 @@ impl State {
     #[must_use]
     pub fn spread_ahead(&self, wanted: usize) -> u32 {
         // Contenders of higher priority come first, and use the slots that applying fills.
-        if !self.groups.balance.active || !self.groups.derived.preempting.is_empty() {
+        if !self.groups.balance.active
+            || !self.groups.derived.preempting.is_empty()
+            || self.is_degraded()
+        {
             return 0;
         }
         let total = self.total();

@@ -48,7 +48,9 @@ impl KvChange {
         }
     }
 
-    pub(super) fn footprint(&self) -> u64 {
+    /// Roughly the bytes that it takes in the key space.
+    #[must_use]
+    pub fn footprint(&self) -> u64 {
         let value = match self {
             KvChange::Put(kv) => kv.value_len(),
             KvChange::Delete { .. } => 0,

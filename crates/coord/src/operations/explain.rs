@@ -82,6 +82,7 @@ fn explain_hold(hold: Hold, step: &Step, now: ClusterTime) -> String {
             "the maintenance window opens in {} min",
             ms.div_ceil(60_000)
         ),
+        Hold::Degraded => "the cluster is degraded; see `quorate overload`".into(),
         Hold::Canary => "the canary comes first".into(),
     }
 }

@@ -116,11 +116,13 @@ impl State {
             operation.progress.leaders = self.possible_leaders(plan);
         }
         self.note_clocks(envelope);
-        let store = Arc::make_mut(&mut self.operations);
+        let (now, store) = (self.cluster_time, Arc::make_mut(&mut self.operations));
         store.last = store.last.next();
         let number = store.last;
         store.operations.insert(number, Arc::new(operation));
-        let over = store.operations.iter().filter(|(_, it)| it.is_over);
+        // Budgets still count the nodes whose commands are being stopped.
+        let has_stopped = |it: &Operation| it.progress.stopping.values().all(|at| *at <= now);
+        let over = (store.operations.iter()).filter(|(_, it)| it.is_over && has_stopped(it));
         let over: Vec<_> = over.map(|(number, _)| *number).collect();
         for old in over.iter().rev().skip(OVER_MAX) {
             store.operations.remove(old);

@@ -26,6 +26,7 @@ pub(super) enum Hold {
     /// The window opens in this many milliseconds.
     Window(u64),
     Canary,
+    Degraded,
 }
 
 impl State {
@@ -63,8 +64,8 @@ impl State {
             .then_some(session)
     }
 
-    /// What holds a waiting step back. Pacing never holds a node that may be down, and the window
-    /// never holds an undo.
+    /// What holds a waiting step back. Pacing never holds a node that may be down, and neither the
+    /// window nor the mode holds an undo.
     pub(super) fn hold_of(&self, operation: &Operation, at: usize, wall: WallTime) -> Option<Hold> {
         let (step, progress) = (&operation.steps[at], &operation.progress);
         if step.failed > 0 {
@@ -77,6 +78,9 @@ impl State {
         }
         if operation.awaits_canary(at) {
             return Some(Hold::Canary);
+        }
+        if self.is_degraded() && !operation.undoes {
+            return Some(Hold::Degraded);
         }
         let rested = progress
             .finished_at
@@ -200,6 +204,8 @@ impl Scheduler<'_> {
                 None => return Some((at, budget.admit(planned).ok()?)),
                 Some(Hold::Canary) => return None,
                 Some(Hold::Retry(until) | Hold::Delay(until)) => until,
+                // A change of mode causes a plan anyway. The time marks the wait as intended.
+                Some(Hold::Degraded) => state.cluster_time.plus_ms(WALL_CHECK_MS),
                 Some(Hold::Window(ms)) => state.cluster_time.plus_ms(ms.min(WALL_CHECK_MS)),
             };
             due = Some(due.map_or(held_until, |it| it.min(held_until)));
@@ -270,7 +276,8 @@ impl Scheduler<'_> {
         }
     }
 
-    /// Since when neither pacing nor another operation on its nodes explains that nothing runs.
+    /// Since when neither pacing, the mode nor another operation on its nodes explains that nothing
+    /// runs.
     fn idle_since(&self) -> ClusterTime {
         let (state, operation) = (&self.draft.state, self.operation());
         let progress = &operation.progress;
@@ -305,7 +312,8 @@ impl Scheduler<'_> {
         let times = later
             .map(|(_, it)| it.progress.advanced_at)
             .chain(rested)
-            .chain(opened);
+            .chain(opened)
+            .chain([state.overload.changed_at]);
         times.fold(progress.advanced_at, ClusterTime::max)
     }
 }

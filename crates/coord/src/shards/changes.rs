@@ -2,6 +2,7 @@
 //! only when the shard's leader confirms it (docs/replica-sets.md#changing-a-replica-set).
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
 use quorate_types::{
     Cause, ClusterTime, FencingToken, GroupName, Member, NodeName, Phase, ReplicaSet, Revision,
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::requests::Trigger;
 use super::sets::acks_of;
-use super::{Replica, ReplicaPhase};
+use super::{Replica, ReplicaPhase, Shard};
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::state::State;
@@ -225,7 +226,34 @@ impl State {
         });
         let set = ReplicaSet::new(members.collect(), self.membership_of(parent)?.set.acks);
         set.member_on(self.leader_of(parent)?)?;
-        self.can_take_keys(parent, half, &set).then_some(set)
+        let fits = self.can_take_keys(parent, half, &set) && !self.would_lack_leader(half);
+        fits.then_some(set)
+    }
+
+    /// Whether a shard's open nodes may lead all their shards that have no leader, and `more`.
+    pub(super) fn has_room_to_lead(&self, shard: &Shard, more: usize) -> bool {
+        let mut room = 0;
+        for node in shard
+            .wanted()
+            .filter(|it| self.is_open(it))
+            .filter_map(|it| self.node(it))
+        {
+            if node.spec.max_tenures == 0 {
+                return true;
+            }
+            room += (node.spec.max_tenures).saturating_sub(node.load.tenures + node.load.incoming);
+        }
+        let theirs = shard.wanted().flat_map(|it| self.shards.index.on_node(it));
+        let unled: BTreeSet<_> = theirs
+            .filter(|id| self.by_id(*id).holder().is_none())
+            .collect();
+        room as usize >= unled.len() + more
+    }
+
+    /// Whether the slots of a split's new half would have no leader.
+    fn would_lack_leader(&self, taker: GroupId) -> bool {
+        let shard = &self.shards.shards[&taker];
+        shard.split_from.is_some() && !self.has_room_to_lead(shard, 0)
     }
 
     /// Whether all copies of the taker's `set` are there, one beside each of the giver's. A node
@@ -403,8 +431,10 @@ impl State {
                 self.rebalance_leaders();
             }
             Some((SetChange::Give { slots, to, token }, _)) => {
-                if let Some(other) = self.receiver(&to.name, token) {
-                    self.finish_giving(cx, id, other, slots);
+                match self.receiver(&to.name, token) {
+                    Some(other) if self.would_lack_leader(other) => drop(self.drop_change(cx, id)),
+                    Some(other) => self.finish_giving(cx, id, other, slots),
+                    None => {}
                 }
             }
             _ => {}

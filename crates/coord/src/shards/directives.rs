@@ -18,6 +18,7 @@ impl ShardStore {
     /// Forgets a host, which keeps the files that it was still to delete.
     pub(super) fn forget_host(&mut self, node: &NodeName) {
         self.hosts.remove(node);
+        self.losses.remove(node);
         let orders = self.replica_sets.deletions.clone();
         for order in orders.keys().filter(|(of, _)| of == node) {
             self.replica_sets.deletions.remove(order);

@@ -33,9 +33,10 @@ impl State {
             let health = sets.get_mut(&shard.set).expect("a shard's set exists");
             health.stuck += u32::from(self.is_stuck(*id, shard, now));
             if !self.is_forming(*id) {
-                let asked = self.shards.sets[&shard.set].spec.replicas as usize;
+                let spec = &self.shards.sets[&shard.set].spec;
+                let is_short = self.usable_replicas(*id, shard, now) < spec.replicas as usize;
                 health.leaderless += u32::from(self.leader_of(*id).is_none());
-                health.under_replicated += u32::from(self.usable_replicas(*id, shard) < asked);
+                health.under_replicated += u32::from(is_short);
             }
         }
         sets.into_iter()
@@ -46,8 +47,13 @@ impl State {
         self.shards.shards[&id].split_from.is_some() && self.has_replica_set(id)
     }
 
-    pub(super) fn usable_replicas(&self, id: GroupId, shard: &Shard) -> usize {
-        let is_usable = |it: &&Replica| it.has_data() && self.is_replica_ready(id, &it.node);
+    pub(super) fn usable_replicas(&self, id: GroupId, shard: &Shard, now: ClusterTime) -> usize {
+        let spec = &self.shards.sets[&shard.set].spec;
+        let is_usable = |it: &&Replica| {
+            it.has_data()
+                && self.is_replica_ready(id, &it.node)
+                && !self.is_flapping(&it.node, spec, now)
+        };
         shard.replicas.iter().filter(is_usable).count()
     }
 

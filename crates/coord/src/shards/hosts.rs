@@ -46,7 +46,8 @@ impl State {
         key: SessionKey,
         set: &GroupName,
     ) -> Result<(), Rejection> {
-        let node = self.unrevoked(key)?.node.clone();
+        let session = self.unrevoked(key)?;
+        let (node, ttl_ms) = (session.node.clone(), session.ttl_ms);
         let node = node.ok_or(Rejection::NotANode { session: key.id })?;
         if !self.shards.sets.contains_key(set) {
             return Err(Rejection::UnknownShards { set: set.clone() });
@@ -91,6 +92,7 @@ impl State {
             } else {
                 [set.clone()].into()
             };
+            self.note_host_back(&node, ttl_ms);
             Arc::make_mut(&mut self.shards)
                 .hosts
                 .insert(node, Arc::new(host));
@@ -139,6 +141,13 @@ impl State {
             return;
         }
         let (now, has_planners) = (self.cluster_time, self.has_planners());
+        if has_planners {
+            if self.shards.hosts[node].away_since.is_some() {
+                // It died before it offered to host anything, so it has not been back.
+                return;
+            }
+            self.note_host_lost(node);
+        }
         let store = Arc::make_mut(&mut self.shards);
         store.replica_sets.hosting.remove(node);
         let host = store.hosts.get_mut(node).expect("it was found above");

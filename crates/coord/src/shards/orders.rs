@@ -299,6 +299,9 @@ impl State {
                 },
             ));
         }
+        if self.has_replica_set(id) && !self.has_room_to_lead(&shard, 1) {
+            return Err(cannot(name, Message::NoRoomToLead));
+        }
         let mut number = set.last + 1;
         // Somebody may have given an ordinary group that name.
         while self.has_planners() && self.group(&shard_name(&shard.set, number)).is_some() {

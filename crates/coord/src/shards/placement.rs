@@ -25,6 +25,8 @@ pub(crate) struct Place {
     pub(crate) is_gone: bool,
     /// Whether a copy to it has stalled, so that it gets only what no other node can host.
     pub(crate) is_stalled: bool,
+    /// Whether it keeps crashing, so that it has only what no steady node can host.
+    pub(crate) is_flapping: bool,
 }
 
 /// A shard, with its nodes by their places.
@@ -96,6 +98,7 @@ impl Plan<'_> {
             );
             let load = (self.relative(*node), self.elsewhere(*node));
             (
+                self.places[*node].is_flapping,
                 !shard.spare.contains(node),
                 self.places[*node].is_stalled,
                 load,
@@ -139,6 +142,15 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
                 plan.move_replica(shard, from, to);
             }
         }
+        for from in shard.nodes.clone() {
+            if places[from].is_flapping
+                && !shard.stays
+                && let Some(to) = plan.best_for(number, shard, Some(from))
+                && !places[to].is_flapping
+            {
+                plan.move_replica(shard, from, to);
+            }
+        }
         for to in shard.standby.clone() {
             let mut absent = shard.nodes.iter().filter(|it| !places[**it].is_open);
             if let Some(&from) = absent.find(|it| plan.fits(shard, to, Some(**it))) {
@@ -156,7 +168,8 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
             let burden = |at: &usize| {
                 let node = shard.nodes[*at];
                 let (place, is_empty) = (&places[node], shard.empty.contains(&node));
-                (place.is_lost, !place.is_open, is_empty, plan.relative(node))
+                let is_unfit = !place.is_open || place.is_flapping;
+                (place.is_lost, is_unfit, is_empty, plan.relative(node))
             };
             let most = (0..shard.nodes.len()).max_by_key(burden);
             let from = shard
@@ -169,6 +182,7 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
         true => (0..places.len()).filter(|it| places[*it].is_open).collect(),
         false => underloaded(&plan, shards),
     };
+    receivers.retain(|node| !places[*node].is_flapping);
     take_back(&mut plan, shards, &receivers);
     receivers.retain(|node| !places[*node].is_stalled);
     even_out(&mut plan, shards, receivers);
@@ -215,8 +229,10 @@ fn take_back(plan: &mut Plan<'_>, shards: &mut [Placed], receivers: &BTreeSet<us
 /// least.
 fn fill_idle_nodes(plan: &mut Plan<'_>, shards: &mut [Placed]) {
     let places = plan.places;
-    let is_idle =
-        |node: &usize| places[*node].is_open && !places[*node].is_stalled && plan.load[*node] == 0;
+    let is_idle = |node: &usize| {
+        let place = &places[*node];
+        place.is_open && !place.is_stalled && !place.is_flapping && plan.load[*node] == 0
+    };
     let mut idle: Vec<_> = (0..places.len()).filter(is_idle).collect();
     idle.sort_by_key(|node| plan.elsewhere(*node));
     for to in idle {
@@ -292,6 +308,7 @@ mod tests {
             is_lost: false,
             is_gone: false,
             is_stalled: false,
+            is_flapping: false,
         };
         (0..nodes).map(place).collect()
     }

@@ -90,7 +90,11 @@ fn placement_due(state: &State, set: &GroupName) -> Option<ClusterTime> {
     let missed = needy
         .flat_map(|id| state.shards.shards[id].wanted())
         .filter_map(|node| Some(state.shards.hosts.get(node)?.away_since?.plus_ms(1)));
-    let overdue = (gone.chain(stalled).chain(missed)).filter(|at| *at > placed_at);
+    let overdue = (gone
+        .chain(stalled)
+        .chain(missed)
+        .chain(state.flapping_changes(spec)))
+    .filter(|at| *at > placed_at);
     requested.chain(overdue).min()
 }
 
@@ -137,6 +141,7 @@ fn places(state: &State, set: &GroupName) -> (Vec<NodeName>, Vec<Place>) {
             is_lost: host.is_lost(spec, now),
             is_gone: host.is_gone(spec, now),
             is_stalled: stalled.contains(node),
+            is_flapping: state.is_flapping(node, spec, now),
         };
         (node.clone(), place)
     });
@@ -258,7 +263,7 @@ fn advance_moves(draft: &mut Draft<ShardAction>) {
         let name = || state.by_id(id).key.name.clone();
         let loads_max = state.shards.sets[&shard.set].spec.loads_max;
         let has_source = has_source(id);
-        let mut is_busy = is_changing(&state, id, shard);
+        let mut is_busy = is_changing(&state, id, shard) || waits_for_calm(&state, id);
         for replica in in_retiring_order(&state, shard) {
             let node = &replica.node;
             let is_queued = replica.phase == ReplicaPhase::Planned
@@ -293,8 +298,14 @@ fn advance_moves(draft: &mut Draft<ShardAction>) {
     }
 }
 
+/// Whether a shard begins no copy because the cluster is degraded. Repairs go on.
+pub(super) fn waits_for_calm(state: &State, id: GroupId) -> bool {
+    state.is_degraded() && is_complete(state, id, &state.shards.shards[&id])
+}
+
 fn is_complete(state: &State, id: GroupId, shard: &Shard) -> bool {
-    state.usable_replicas(id, shard) >= state.shards.sets[&shard.set].spec.replicas as usize
+    state.usable_replicas(id, shard, state.cluster_time)
+        >= state.shards.sets[&shard.set].spec.replicas as usize
 }
 
 /// Whether a shard that lacks no replica is moving one. The next waits, because each additional

@@ -52,6 +52,11 @@ impl State {
     pub fn shard_waits_for(&self, name: &GroupName, shard: &Shard) -> Option<String> {
         let id = self.group_id(name)?;
         if let Some(parent) = shard.split_from.as_ref().filter(|_| self.is_forming(id)) {
+            if !self.has_room_to_lead(shard, 0) {
+                return Some(
+                    "its nodes are cordoned, or lead as many groups as they may".to_owned(),
+                );
+            }
             return Some(format!("the leader of {parent:?} moves its data here"));
         }
         let mut replicas = shard.replicas.iter();
@@ -106,6 +111,9 @@ impl State {
                 let seconds = self.cluster_time.ms_since(since) / 1_000;
                 format!("node {node:?} loads it, for {seconds} s so far")
             }
+            ReplicaPhase::Planned if super::planner::waits_for_calm(self, id) => {
+                format!("node {node:?} loads it once the cluster is no longer degraded")
+            }
             ReplicaPhase::Planned => format!("node {node:?} loads others first"),
             ReplicaPhase::Leaving => format!("node {node:?} hands it over"),
             ReplicaPhase::Hosted if !self.is_replica_ready(id, node) => {
@@ -130,6 +138,10 @@ impl State {
         if replica.phase == ReplicaPhase::Surplus {
             let until = self.retirement_waits_for(id);
             return Some(format!("node {node:?} keeps it until {until}"));
+        }
+        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
+        if self.is_flapping(node, spec, self.cluster_time) {
+            return Some(format!("node {node:?} keeps losing its session"));
         }
         let is_drained = self.shards.hosts.get(node).is_some_and(|it| it.is_drained);
         is_drained.then(|| format!("no other node can host it instead of {node:?}"))
@@ -206,6 +218,12 @@ impl State {
                 Some(format!("{new} gets the slots {}", found.slots))
             }
             ShardOrder::Merge { shard } => {
+                let is_splitting = |state: &Self| {
+                    (state.shards()).any(|(_, it)| it.split_from.as_ref() == Some(shard))
+                };
+                if is_splitting(self) && !is_splitting(twin) {
+                    return Some("its split is called off instead".to_owned());
+                }
                 let mut all = twin.shards();
                 let (ends, _) = all.find(|(_, it)| it.merges_into.as_ref() == Some(shard))?;
                 Some(format!("{ends} ends once {shard} has its data"))

@@ -364,3 +364,19 @@ fn flapping_priorities_and_loads_move_a_group_no_more_often_than_its_minimum_ten
         assert!(*count > 3, "{name:?} never followed the priorities");
     }
 }
+
+#[test]
+fn degraded_cluster_spreads_nothing_and_catches_up_afterwards() {
+    let mut w = World::new();
+    w.raise(3);
+    let names = many(&mut w, 10, &spreading());
+    w.pin(Some(ClusterMode::Degraded));
+    for name in ["a", "b"] {
+        let session = w.open_spec(node_spec(name));
+        contend_all(&mut w, session, &names);
+    }
+    w.advance(60_000);
+    assert_eq!((w.state.spreading(), w.state.next_deadline()), (0, None));
+    w.pin(None);
+    assert_eq!(let_hand_over(&mut w), 5);
+}

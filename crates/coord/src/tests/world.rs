@@ -65,6 +65,10 @@ pub(super) struct World {
 }
 
 impl World {
+    pub(super) fn pin(&mut self, mode: Option<quorate_types::ClusterMode>) {
+        done(&self.apply(Command::Overload(crate::OverloadCommand::Pin(mode))));
+    }
+
     pub(super) fn new() -> Self {
         Self {
             state: State::new(),

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use quorate_replica::{Request, Response, Status};
+use quorate_coord::Command;
+use quorate_replica::admission::WriteCost;
+use quorate_replica::{Proposal, Refusal, Request, Response, Status};
 use tokio::sync::oneshot;
 
-use crate::admission::{Admission, WriteCost};
+use crate::admission::{Admission, Seat};
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
 use crate::threads::inbox::{Call, Inbox, REFUSED, Responder};
@@ -30,16 +32,13 @@ impl Calls {
     /// Submits a call once it is admitted, and waits for its answer. If the server stops meanwhile,
     /// the outcome is unknown.
     pub(crate) async fn call(&self, request: Request) -> Response {
-        let mut seat = None;
-        if let Request::Propose(proposal) = &request {
-            let cost = WriteCost::of(&proposal.command, &self.publisher.version().state);
-            if let Some(cost) = cost {
-                match self.admission.admit_write(&proposal.principal, cost).await {
-                    Ok(admitted) => seat = Some(admitted),
-                    Err(refusal) => return Response::Refused(refusal),
-                }
-            }
-        }
+        let seat = match &request {
+            Request::Propose(proposal) => match self.admit(proposal).await {
+                Ok(seat) => seat,
+                Err(refusal) => return Response::Refused(refusal),
+            },
+            _ => None,
+        };
         let (sender, receiver) = oneshot::channel();
         // The seat goes with the answer: a command stays in the log although its caller has left.
         let responder = move |response| drop(sender.send((response, seat)));
@@ -47,6 +46,24 @@ impl Calls {
         receiver
             .await
             .map_or(Response::Unknown, |(response, _)| response)
+    }
+
+    /// A vital command needs no seat.
+    async fn admit(&self, proposal: &Proposal) -> Result<Option<Seat>, Refusal> {
+        let version = self.publisher.version();
+        let Some(cost) = WriteCost::of(&proposal.command, &version.state) else {
+            return Ok(None);
+        };
+        let user = match &proposal.command {
+            Command::Kv { caller, .. } | Command::GrantLease { caller, .. } => caller.as_ref(),
+            _ => None,
+        };
+        let user = user.map_or(proposal.principal.as_str(), |it| &it.user);
+        self.admission.check_rate(&version.state, user)?;
+        // A waiting call must not keep an old version in memory.
+        drop(version);
+        let seat = self.admission.admit_write(&proposal.principal, cost);
+        seat.await.map(Some)
     }
 
     /// The replica's status.

@@ -1,5 +1,7 @@
 //! The calls of `quorate.v1`. Those that need more than a few lines are in the file of their topic.
 
+use quorate_coord::OverloadCommand;
+
 use super::*;
 
 #[tonic::async_trait]
@@ -103,6 +105,7 @@ impl Api for ServerApi {
             .state
             .read(&caller, request.freshness, Action::View, prefix)
             .await?;
+        let _seat = self.state.admit_list(&caller).await?;
         let limit =
             usize::try_from(request.limit.clamp(1, api::PAGE_MAX)).expect("a page is short");
         let mut groups = Vec::new();
@@ -603,6 +606,25 @@ impl Api for ServerApi {
         request: api::ReleaseName,
     ) -> Result<Done, ApiError> {
         self.state.release_name(&caller, request).await
+    }
+
+    async fn get_overload(
+        &self,
+        caller: Caller,
+        request: api::GetOverload,
+    ) -> Result<api::OverloadView, ApiError> {
+        self.state.get_overload(&caller, request).await
+    }
+
+    async fn pin_mode(&self, caller: Caller, request: api::PinMode) -> Result<Done, ApiError> {
+        let command = Command::Overload(OverloadCommand::Pin(request.mode));
+        self.state.done(&caller, request.mutation, command).await
+    }
+
+    async fn limit_rate(&self, caller: Caller, request: api::LimitRate) -> Result<Done, ApiError> {
+        let (user, per_second) = (request.user, request.per_second);
+        let command = Command::Overload(OverloadCommand::LimitRate { user, per_second });
+        self.state.done(&caller, request.mutation, command).await
     }
 
     async fn watch_routes(

@@ -141,6 +141,7 @@ impl ApiState {
                 ..ShardList::default()
             });
         }
+        let _seat = self.admit_list(caller).await?;
         let (sets, hosts) = overview(state);
         let mut shards = Vec::new();
         if let Some(set) = &request.set {
@@ -172,6 +173,7 @@ impl ApiState {
             .read(caller, request.freshness, Action::View, on)
             .await?;
         let state = &version.state;
+        let _seat = self.admit_list(caller).await?;
         let mut page = ShardPage::new(state.revision(), Vec::new(), None, Vec::new());
         let Some(set) = &request.set else {
             for (set, it) in state.shard_health(version.cluster_time_now()) {

@@ -1,8 +1,9 @@
 //! Problems that need an operator. `quorate status` prints each as a line.
 
 use quorate_consensus::Role;
-use quorate_coord::ShardHealth;
+use quorate_coord::{Overload, ShardHealth};
 use quorate_replica::{PlannerFault, Status};
+use quorate_types::ClusterMode;
 use quorate_wire::api::Warning;
 
 use crate::operation_watch::OperationHealth;
@@ -14,10 +15,25 @@ pub(super) fn of(status: &Status, version: &Version, overload: Option<String>) -
         .extend(overload.map(|why| Warning::new("overloaded", format!("it is overloaded: {why}"))));
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
+        warnings.extend(of_mode(version.state.overload()));
         warnings.extend(of_shards(version.shard_health()));
         warnings.extend(of_operations(OperationHealth::of(&version.state)));
     }
     warnings
+}
+
+fn of_mode(overload: &Overload) -> Option<Warning> {
+    let (code, what) = match (overload.mode(), &overload.pin) {
+        (ClusterMode::Normal, None) => return None,
+        (ClusterMode::Normal, Some(_)) => ("mode_pinned", "the mode stays normal"),
+        _ => (
+            "degraded",
+            "the cluster is degraded, so rebalancing and operations wait",
+        ),
+    };
+    let why = super::overload::reasons(overload).swap_remove(0);
+    let message = format!("{what}: {why}; see `quorate overload`");
+    Some(Warning::new(code, message))
 }
 
 fn of_shards(health: ShardHealth) -> impl Iterator<Item = Warning> {

@@ -34,8 +34,14 @@ impl Etcd {
         caller: &Caller,
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
-        let seat = self.api.calls.admission.admit_read(&caller.principal).await;
-        build_aside(Some(seat.map_err(errors::of_refusal)?), work).await
+        let admission = Arc::clone(&self.api.calls.admission);
+        let seat = admission.admit_read(&caller.principal).await;
+        let checked = move || {
+            let (answer, bytes) = work()?;
+            admission.check_answer(bytes).map_err(errors::of_refusal)?;
+            Ok((answer, bytes))
+        };
+        build_aside(Some(seat.map_err(errors::of_refusal)?), checked).await
     }
 }
 

@@ -80,17 +80,23 @@ pub(crate) async fn compact_forever(etcd: Etcd, mode: AutoCompaction) {
         let Some(through) = compactor.due(clock::now(), revision, compacted) else {
             continue;
         };
-        if etcd.api.role.borrow().role != Role::Leader {
-            continue;
+        if etcd.api.role.borrow().role == Role::Leader {
+            etcd.compact_through(through).await;
         }
+    }
+}
+
+impl Etcd {
+    /// Compacts on the server's own behalf. If that fails, a later round tries again, on whichever
+    /// server leads then.
+    pub(super) async fn compact_through(&self, through: u64) {
         let own = Caller::own();
         let command = Command::CompactKv {
             caller: own.user.clone(),
             revision: super::convert::signed(through),
         };
-        match etcd.apply(&own, command).await {
+        match self.apply(&own, command).await {
             Ok(_) => tracing::info!(through, "compacted the key space"),
-            // The next round tries again, on whichever server leads then.
             Err(error) => tracing::debug!(%error, through, "did not compact the key space"),
         }
     }

@@ -300,12 +300,20 @@ impl Etcd {
     ) -> Result<(Arc<Version>, Range), Status> {
         let op = KvOp::Range(convert::range(request)?);
         checked(kv::check(&op, TXN_OPS_MAX))?;
+        self.check_rate(caller)?;
         let version = self.read(caller, request.serializable).await?;
         check_rights(&version.state, caller, &op)?;
         let KvOp::Range(range) = op else {
             unreachable!("it was made above")
         };
         Ok((version, range))
+    }
+
+    /// Counts a read against its user's rate limit.
+    fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
+        let user = (caller.user.as_ref()).map_or(caller.principal.as_str(), |it| &it.user);
+        let version = self.api.publisher.version();
+        (self.api.calls.admission.check_rate(&version.state, user)).map_err(errors::of_refusal)
     }
 
     /// Answers a transaction that only reads, without the log.
@@ -315,6 +323,7 @@ impl Etcd {
         serializable: bool,
         op: KvOp,
     ) -> Result<Response<pb::TxnResponse>, Status> {
+        self.check_rate(caller)?;
         let version = self.read(caller, serializable).await?;
         check_rights(&version.state, caller, &op)?;
         let KvOp::Txn(txn) = op else {

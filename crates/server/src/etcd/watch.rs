@@ -29,7 +29,8 @@ impl Etcd {
     fn watch(&self, request: Request<Streaming<pb::WatchRequest>>) -> Response<Answers> {
         let (metadata, extensions, requests) = request.into_parts();
         let context = Request::from_parts(metadata, extensions, ());
-        let (stream, reader) = self.api.kv_hub.open();
+        let user = context.extensions().get().cloned();
+        let (stream, reader) = (self.api.kv_hub).open(user.unwrap_or_else(crate::tls::anonymous));
         let etcd = self.clone();
         let hearing = tokio::spawn(async move {
             tokio::select! {

@@ -11,8 +11,11 @@ use std::time::Duration;
 use quorate_replica::{
     KvCatchUp, KvNotice, KvStreamId, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatches,
 };
+use quorate_types::Principal;
 use tokio::sync::Notify;
 
+use crate::admission::Admission;
+use crate::admission::turn::Turn;
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
 
@@ -20,6 +23,7 @@ type Watches = KvWatches<Arc<Notify>>;
 
 pub(crate) struct KvHub {
     watches: Mutex<Watches>,
+    admission: Arc<Admission>,
     publisher: Arc<Publisher>,
     metrics: Arc<Metrics>,
     progress_interval: Duration,
@@ -62,6 +66,7 @@ impl Drop for Held<'_> {
 
 impl KvHub {
     pub(crate) fn new(
+        admission: Arc<Admission>,
         publisher: Arc<Publisher>,
         metrics: Arc<Metrics>,
         progress_interval: Duration,
@@ -69,6 +74,7 @@ impl KvHub {
         let revision = publisher.version().state.kv().revision();
         Arc::new(Self {
             watches: Mutex::new(KvWatches::new(revision, KvWatchLimits::default())),
+            admission,
             publisher,
             metrics,
             progress_interval,
@@ -116,7 +122,7 @@ impl KvHub {
     }
 
     /// Opens a stream of watches: one end for requests, one for events and answers.
-    pub(crate) fn open(self: &Arc<Self>) -> (Arc<KvStream>, KvReader) {
+    pub(crate) fn open(self: &Arc<Self>, user: Principal) -> (Arc<KvStream>, KvReader) {
         let wake = Arc::new(Notify::new());
         let id = self.lock().open(Arc::clone(&wake));
         let stream = Arc::new(KvStream {
@@ -128,6 +134,7 @@ impl KvHub {
         let reader = KvReader {
             stream: Arc::clone(&stream),
             catch_up: None,
+            turn: Turn::new(Arc::clone(&self.admission), user, Arc::clone(&stream.wake)),
         };
         (stream, reader)
     }
@@ -193,6 +200,7 @@ pub(crate) struct KvReader {
     stream: Arc<KvStream>,
     /// The next scan of old changes, to run once the last notices were sent.
     catch_up: Option<KvCatchUp>,
+    turn: Turn,
 }
 
 impl KvReader {
@@ -211,7 +219,10 @@ impl KvReader {
             }
             let taken = stream.hub.lock().take(stream.id);
             stream.room.notify_one();
-            self.catch_up = taken.catch_up;
+            if taken.catch_up.is_none() {
+                self.turn.give_up();
+            }
+            self.catch_up = taken.catch_up.filter(|_| self.turn.may_scan());
             if !taken.notices.is_empty() {
                 return taken.notices;
             }

@@ -1,44 +1,62 @@
-//! Detects a host with more runnable processes than processors. There the kernel sometimes lets a
-//! process, even its own network threads, wait for hundreds of milliseconds, and a healthy leader
+//! Detects that the step thread waits for a processor much of the time. On such a host the kernel
+//! sometimes delays even its own network threads by hundreds of milliseconds, and a healthy leader
 //! falls silent.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::time::{Duration, Instant};
 
-/// Linux' pressure stall information for processors.
-const PRESSURE: &str = "/proc/pressure/cpu";
-/// The host is crowded if some process waited for more than this share of the time. Servers alone
-/// do not come near it.
-const SHARE_MAX: f64 = 0.9;
+/// The host is crowded if the thread waited for this share of the time, in so many looks in a row.
+const SHARE_MIN: f64 = 0.02;
+const LOOKS_MIN: u32 = 3;
 /// How long a process may have to wait on a crowded host.
 pub(crate) const STALL: Duration = Duration::from_millis(300);
 
-/// The time and value of the last reading.
-#[derive(Debug, Default)]
-pub(crate) struct Crowding(Option<(Instant, Duration)>);
+/// The scheduler's figures for one thread.
+#[derive(Debug)]
+pub(crate) struct RunQueue(File);
 
-impl Crowding {
-    /// Whether the host was crowded since the last call. Always false on kernels without these
-    /// figures.
-    pub(crate) fn look(&mut self) -> bool {
-        let waited = std::fs::read_to_string(PRESSURE).ok();
-        let waited = waited.as_deref().and_then(waited_in);
-        waited.is_some_and(|waited| self.follow(Instant::now(), waited))
+impl RunQueue {
+    /// `None` on kernels without these figures.
+    pub(crate) fn of_this_thread() -> Option<Self> {
+        File::open("/proc/thread-self/schedstat").ok().map(Self)
     }
 
-    fn follow(&mut self, now: Instant, waited: Duration) -> bool {
-        let before = self.0.replace((now, waited));
-        before.is_some_and(|(at, before)| {
-            let waited = waited.saturating_sub(before);
-            waited > now.duration_since(at).mul_f64(SHARE_MAX)
-        })
+    /// How long the thread has been ready to run without running, in all.
+    pub(crate) fn waited(&self) -> Option<Duration> {
+        let mut bytes = [0; 64];
+        let length = self.0.read_at(&mut bytes, 0).ok()?;
+        let nanos = str::from_utf8(&bytes[..length]).ok()?.split(' ').nth(1)?;
+        nanos.parse().ok().map(Duration::from_nanos)
     }
 }
 
-/// Total time since boot in which some process waited.
-fn waited_in(text: &str) -> Option<Duration> {
-    let some = text.lines().find(|line| line.starts_with("some "))?;
-    let (_, total) = some.rsplit_once("total=")?;
-    total.trim().parse().ok().map(Duration::from_micros)
+#[derive(Debug, Default)]
+pub(crate) struct Crowding {
+    /// The time and value of the last reading.
+    last: Option<(Instant, Duration)>,
+    crowded_looks: u32,
+}
+
+impl Crowding {
+    /// Takes a reading, and returns the share of time spent waiting since the last.
+    pub(crate) fn follow(&mut self, now: Instant, waited: Duration) -> f64 {
+        let share = self
+            .last
+            .replace((now, waited))
+            .map_or(0.0, |(at, before)| {
+                waited.saturating_sub(before).div_duration_f64(now - at)
+            });
+        self.crowded_looks = match share >= SHARE_MIN {
+            true => self.crowded_looks.saturating_add(1),
+            false => 0,
+        };
+        share
+    }
+
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.crowded_looks >= LOOKS_MIN
+    }
 }
 
 #[cfg(test)]
@@ -46,18 +64,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_is_crowded_while_somebody_always_waits() {
-        let text = "some avg10=42.74 avg60=55.10 avg300=64.04 total=8000000\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=0\n";
-        let begun = waited_in(text).unwrap();
-        assert_eq!(begun, Duration::from_secs(8));
-        assert_eq!(waited_in("nothing"), None);
+    fn one_crowded_second_is_no_crowded_host() {
         let (mut crowding, now) = (Crowding::default(), Instant::now());
-        let mut look = |at_ms, waited_ms| {
-            let ms = Duration::from_millis;
-            crowding.follow(now + ms(at_ms), begun + ms(waited_ms))
-        };
-        assert!(!look(0, 0), "nothing to compare with yet");
-        assert!(look(2_000, 1_990));
-        assert!(!look(4_000, 3_000));
+        let waited_ms = [0, 900, 901, 1_000, 1_100, 1_200, 1_201];
+        let crowded = (0..).zip(waited_ms).map(|(second, ms)| {
+            crowding.follow(now + Duration::from_secs(second), Duration::from_millis(ms));
+            crowding.is_crowded()
+        });
+        assert!(crowded.eq([false, false, false, false, false, true, false]));
     }
 }

@@ -29,6 +29,7 @@ use crate::peer::{Levels, Peers};
 use crate::publish::Publisher;
 use crate::stop::{Stop, StopReason};
 use crate::threads::apply::{Work, WorkSender};
+use crate::threads::crowding::RunQueue;
 use crate::threads::inbox::{Call, Inbox, Responder, Round, Waiting, size_bytes};
 use crate::threads::planner::PlanSender;
 use crate::threads::record;
@@ -112,6 +113,7 @@ impl StepThread {
     async fn run(mut self) {
         let metrics = Arc::clone(&self.hands.reach.metrics);
         let watched = Arc::clone(&self.hands.reach.watched);
+        watched.run_queue.get_or_init(RunQueue::of_this_thread);
         let mut out = Vec::new();
         let mut log_left = 0;
         loop {

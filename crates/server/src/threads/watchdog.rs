@@ -5,8 +5,8 @@
 //! from a stall (handing over, not standing for election).
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
 
 use quorate_replica::Input;
 use quorate_types::Time;
@@ -14,13 +14,13 @@ use quorate_types::Time;
 use crate::clock;
 use crate::metrics::Metrics;
 use crate::publish::recent::Recent;
-use crate::threads::crowding::{self, Crowding};
+use crate::threads::crowding::{self, Crowding, RunQueue};
 use crate::threads::inbox::Inbox;
 
 /// Interval of the checks.
 const EVERY: Duration = Duration::from_millis(100);
 /// Number of checks between two checks of the host.
-const HOST_EVERY: u32 = 20;
+const HOST_EVERY: u32 = 10;
 
 /// The time at which a thread began its current piece of work.
 #[derive(Debug, Default)]
@@ -55,6 +55,38 @@ pub(crate) struct Watched {
     pub(crate) sync: Busy,
     /// Durations of the last syncs.
     pub(crate) syncs: Recent,
+    /// The step thread's waits for a processor.
+    pub(crate) run_queue: OnceLock<Option<RunQueue>>,
+    wake_delay_us: AtomicU64,
+}
+
+impl Watched {
+    /// How late the watchdog woke, on average over the last second.
+    pub(crate) fn wake_delay(&self) -> Duration {
+        Duration::from_micros(self.wake_delay_us.load(Ordering::Relaxed))
+    }
+}
+
+/// Tells the replica of a crowded host, and logs when that begins and ends.
+fn look_at_host(crowding: &mut Crowding, watched: &Watched, inbox: &Inbox, metrics: &Metrics) {
+    let Some(waited) = (watched.run_queue.get()).and_then(|it| it.as_ref()?.waited()) else {
+        return;
+    };
+    let was_crowded = crowding.is_crowded();
+    let share = crowding.follow(Instant::now(), waited);
+    metrics.run_queue_ratio.set(share);
+    if crowding.is_crowded() {
+        let lasts = crowding::STALL;
+        inbox.push(Input::MayStall { lasts });
+    }
+    match (was_crowded, crowding.is_crowded()) {
+        (false, true) => tracing::info!(
+            share,
+            "this server waits for processors: while it leads, its failure is noticed later"
+        ),
+        (true, false) => tracing::info!("this server no longer waits for processors"),
+        _ => {}
+    }
 }
 
 /// Starts the watchdog, which ends when `watched` is dropped.
@@ -74,11 +106,13 @@ fn run(watched: &Weak<Watched>, inbox: &Inbox, metrics: &Metrics, stalled_after:
     let mut step = Told::new("the step loop");
     let mut sync = Told::new("the disk");
     let (mut crowding, mut looks) = (Crowding::default(), 0_u32);
+    let mut overslept = Duration::ZERO;
     while let Some(watched) = watched.upgrade() {
         looks = looks.wrapping_add(1);
-        if looks.is_multiple_of(HOST_EVERY) && crowding.look() {
-            let lasts = crowding::STALL;
-            inbox.push(Input::MayStall { lasts });
+        if looks.is_multiple_of(HOST_EVERY) {
+            look_at_host(&mut crowding, &watched, inbox, metrics);
+            let mean = std::mem::take(&mut overslept) / HOST_EVERY;
+            (watched.wake_delay_us).store(mean.as_micros() as u64, Ordering::Relaxed);
         }
         let now = clock::now();
         let (stepping, syncing) = (watched.step.lasts(now), watched.sync.lasts(now));
@@ -87,7 +121,9 @@ fn run(watched: &Weak<Watched>, inbox: &Inbox, metrics: &Metrics, stalled_after:
         step.look(stepping, stalled_after);
         sync.look(syncing, stalled_after);
         drop(watched);
+        let began = Instant::now();
         std::thread::sleep(EVERY);
+        overslept += began.elapsed().saturating_sub(EVERY);
     }
 }
 

@@ -247,6 +247,7 @@ impl Step<'_> {
             Command::SteerOperation { .. }
             | Command::ReportStep { .. }
             | Command::Operations(_)
+            | Command::Overload(_)
             | Command::Names(_) => None,
             Command::CreateShards { set, count, .. } => {
                 let shards = after.shards().filter(|(_, shard)| shard.set == *set);

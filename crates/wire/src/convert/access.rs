@@ -35,7 +35,7 @@ fn role_to(role: AccessRole) -> i32 {
     role.into()
 }
 
-fn user(name: &str) -> Decoded<Principal> {
+pub(super) fn user(name: &str) -> Decoded<Principal> {
     Principal::new(name).map_err(|why| ApiError::invalid(format!("user name: {why}")))
 }
 

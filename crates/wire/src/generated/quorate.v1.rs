@@ -2719,6 +2719,38 @@ pub struct ReleaseNameRequest {
     #[prost(string, tag = "2")]
     pub node: ::prost::alloc::string::String,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetOverloadRequest {
+    #[prost(message, optional, tag = "1")]
+    pub freshness: ::core::option::Option<Freshness>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetOverloadReply {
+    #[prost(enumeration = "ClusterMode", tag = "1")]
+    pub mode: i32,
+    #[prost(bool, tag = "2")]
+    pub is_pinned: bool,
+    #[prost(string, repeated, tag = "3")]
+    pub reasons: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(map = "string, uint32", tag = "4")]
+    pub rate_limits: ::std::collections::HashMap<::prost::alloc::string::String, u32>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PinModeRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(enumeration = "ClusterMode", tag = "2")]
+    pub mode: i32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LimitRateRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(string, tag = "2")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "3")]
+    pub per_second: u32,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StartPacedOperationRequest {
     #[prost(message, optional, tag = "1")]
@@ -2811,6 +2843,35 @@ pub mod end_step_request {
         Failed(::prost::alloc::string::String),
         #[prost(string, tag = "8")]
         NeedsOperator(::prost::alloc::string::String),
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ClusterMode {
+    Unspecified = 0,
+    Normal = 1,
+    Degraded = 2,
+}
+impl ClusterMode {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "CLUSTER_MODE_UNSPECIFIED",
+            Self::Normal => "CLUSTER_MODE_NORMAL",
+            Self::Degraded => "CLUSTER_MODE_DEGRADED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "CLUSTER_MODE_UNSPECIFIED" => Some(Self::Unspecified),
+            "CLUSTER_MODE_NORMAL" => Some(Self::Normal),
+            "CLUSTER_MODE_DEGRADED" => Some(Self::Degraded),
+            _ => None,
+        }
     }
 }
 /// Generated client implementations.
@@ -3977,6 +4038,75 @@ pub mod quorate_client {
                 .insert(GrpcMethod::new("quorate.v1.Quorate", "ReleaseName"));
             self.inner.unary(req, path, codec).await
         }
+        /// The cluster's mode, its reasons, and the rate limits.
+        pub async fn get_overload(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetOverloadRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetOverloadReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/GetOverload",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "GetOverload"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Fixes the mode, or lets it follow the load again.
+        pub async fn pin_mode(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PinModeRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/PinMode",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "PinMode"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Sets or removes a user's rate limit.
+        pub async fn limit_rate(
+            &mut self,
+            request: impl tonic::IntoRequest<super::LimitRateRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/LimitRate",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "LimitRate"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Starts an operation with pacing.
         pub async fn start_paced_operation(
             &mut self,
@@ -4468,6 +4598,24 @@ pub mod quorate_server {
         async fn release_name(
             &self,
             request: tonic::Request<super::ReleaseNameRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// The cluster's mode, its reasons, and the rate limits.
+        async fn get_overload(
+            &self,
+            request: tonic::Request<super::GetOverloadRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetOverloadReply>,
+            tonic::Status,
+        >;
+        /// Fixes the mode, or lets it follow the load again.
+        async fn pin_mode(
+            &self,
+            request: tonic::Request<super::PinModeRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// Sets or removes a user's rate limit.
+        async fn limit_rate(
+            &self,
+            request: tonic::Request<super::LimitRateRequest>,
         ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
         /// Starts an operation with pacing.
         async fn start_paced_operation(
@@ -6632,6 +6780,137 @@ pub mod quorate_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReleaseNameSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/GetOverload" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetOverloadSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::GetOverloadRequest>
+                    for GetOverloadSvc<T> {
+                        type Response = super::GetOverloadReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetOverloadRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::get_overload(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetOverloadSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/PinMode" => {
+                    #[allow(non_camel_case_types)]
+                    struct PinModeSvc<T: Quorate>(pub Arc<T>);
+                    impl<T: Quorate> tonic::server::UnaryService<super::PinModeRequest>
+                    for PinModeSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PinModeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::pin_mode(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PinModeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/LimitRate" => {
+                    #[allow(non_camel_case_types)]
+                    struct LimitRateSvc<T: Quorate>(pub Arc<T>);
+                    impl<T: Quorate> tonic::server::UnaryService<super::LimitRateRequest>
+                    for LimitRateSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::LimitRateRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::limit_rate(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LimitRateSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -171,3 +171,17 @@ fn shard_neither_splits_nor_merges_under_an_operation_and_the_reverse() {
     let refused = store.pace(plan(vec![vec![on]]), |_| ()).unwrap_err();
     assert!(refused.to_string().contains("being split"), "{refused}");
 }
+
+#[test]
+fn degraded_cluster_lets_a_step_end_begins_no_other_and_does_not_pause() {
+    let mut store = Store::new();
+    store.pace(rolling(), |it| it.wait_max_ms = 10_000).unwrap();
+    store.hand_over();
+    store.world.pin(Some(quorate_types::ClusterMode::Degraded));
+    store.finish();
+    store.world.advance(600_000);
+    assert_eq!((store.orders(), store.paused(FIRST)), (vec![], None));
+    assert!(store.waits(FIRST, 1).contains("degraded"));
+    store.world.pin(None);
+    assert_eq!(store.finish(), 1);
+}

@@ -6,7 +6,7 @@ use quorate_types::{
 };
 
 use super::*;
-use crate::{Event, PollBlock, ShardCommand};
+use crate::{Event, NodeSpec, PollBlock, ShardCommand};
 
 const LOWER: &str = "s/0000";
 const UPPER: &str = "s/0001";
@@ -815,4 +815,108 @@ fn member_that_its_step_has_wiped_joins_again_before_the_step_ends() {
     stores.run(8);
     let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
     assert_eq!(set.member_on(&node(name)).unwrap().data, data);
+}
+
+#[test]
+fn degraded_cluster_repairs_a_set_but_begins_no_other_copy() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let members = |stores: &Stores| {
+        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        String::from_iter(set.members.iter().map(|it| it.node.to_string()))
+    };
+    let before = members(&stores);
+    stores.world.pin(Some(quorate_types::ClusterMode::Degraded));
+    stores.join("d", Vec::new());
+    stores.steer(ShardOrder::Drain { node: node("c") });
+    stores.run(40);
+    assert_eq!(members(&stores), before);
+    let lost = stores.sessions.remove("c").unwrap();
+    stores.world.expire(&[lost]);
+    stores.run(40);
+    assert!(members(&stores).contains('d'));
+}
+
+#[test]
+fn split_whose_half_nobody_could_lead_is_refused_or_waits() {
+    let mut stores = Stores::new(&["a", "b"], 1);
+    let split = || Command::SteerShards {
+        order: ShardOrder::Split {
+            shard: group(LOWER),
+        },
+    };
+    let restart = |stores: &mut Stores, name, max_tenures| {
+        let old = stores.sessions[name];
+        stores.world.expire(&[old]);
+        let session = stores.world.open_spec(NodeSpec {
+            max_tenures,
+            ..node_spec(name)
+        });
+        stores.host(name, session, Vec::new());
+        stores.run(40);
+    };
+    let admit = |stores: &mut Stores, name, admission| {
+        done(&stores.world.apply(Command::AdmitNode {
+            node: node(name),
+            admission,
+        }));
+    };
+    restart(&mut stores, "a", 1);
+    admit(&mut stores, "b", NodeAdmission::Cordoned);
+    restart(&mut stores, "b", 0);
+    assert_eq!(stores.leader(LOWER), stores.sessions["a"]);
+    assert!(
+        stores
+            .world
+            .apply(split())
+            .unwrap_err()
+            .to_string()
+            .contains("max_tenures")
+    );
+    admit(&mut stores, "b", NodeAdmission::Open);
+    done(&stores.world.apply(split()));
+    stores.run(8);
+    assert!(stores.is_giving(LOWER));
+    admit(&mut stores, "b", NodeAdmission::Cordoned);
+    stores.gives = true;
+    stores.run(8);
+    assert_eq!(
+        stores.world.state.shard(&group(LOWER)).unwrap().slots.to,
+        SLOTS
+    );
+    admit(&mut stores, "b", NodeAdmission::Open);
+    stores.run(8);
+    stores.gives = false;
+    stores.run(8);
+    assert_ne!(stores.leader(UPPER), stores.leader(LOWER));
+}
+
+#[test]
+fn node_that_keeps_crashing_is_short_of_a_replica_and_is_replaced() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let crash = |stores: &mut Stores, times| {
+        for _ in 0..times {
+            let old = stores.sessions["c"];
+            stores.world.expire(&[old]);
+            stores.join("c", vec![stores.key(LOWER)]);
+            stores.run(60);
+        }
+    };
+    let short = |stores: &Stores| {
+        let state = &stores.world.state;
+        state
+            .shard_health(state.cluster_time())
+            .next()
+            .unwrap()
+            .1
+            .under_replicated
+    };
+    crash(&mut stores, 4);
+    assert_eq!(short(&stores), 0, "that took less than `away_max`");
+    crash(&mut stores, 1);
+    assert_eq!(short(&stores), 1);
+    stores.join("d", Vec::new());
+    crash(&mut stores, 2);
+    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    assert!(set.member_on(&node("d")).is_some() && set.member_on(&node("c")).is_none());
+    assert_eq!(short(&stores), 0);
 }

@@ -9,41 +9,47 @@ use quorate_types::Principal;
 
 /// Who sends requests. Users get equal shares, and a user's connections share theirs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Flow {
-    pub(crate) user: Principal,
+pub struct Flow {
+    /// The user.
+    pub user: Principal,
     /// The client's address; `None` for the server's own calls.
-    pub(crate) address: Option<std::net::SocketAddr>,
+    pub address: Option<std::net::SocketAddr>,
 }
 
 /// A place in the queue: the tag, and the order of arrival.
-pub(super) type Ticket = (u64, u64);
+pub type Ticket = (u64, u64);
 
 /// What one request takes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Cost {
+pub struct Cost {
     /// Of the capacity, while it runs.
-    pub(crate) units: u64,
+    pub units: u64,
     /// Of memory, while it waits.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
 }
 
+#[derive(Debug)]
 struct Waiter<T> {
     flow: Flow,
     cost: Cost,
     waker: T,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Backlog {
     requests: usize,
     last_tag: u64,
 }
 
+/// The waiters of one class, each with a `T` that wakes it.
+///
 /// # Invariants
 /// - `users` has exactly the flows with waiters, and `waiting_bytes` is their sum.
 /// - After [`pop`](Self::pop) has returned `None`, the first waiter does not fit.
-pub(super) struct FairQueue<T> {
-    pub(super) capacity: u64,
+#[derive(Debug)]
+pub struct FairQueue<T> {
+    /// The units that may be in use at once.
+    pub capacity: u64,
     used: u64,
     /// The tag of the request that was admitted last.
     tag: u64,
@@ -54,7 +60,9 @@ pub(super) struct FairQueue<T> {
 }
 
 impl<T> FairQueue<T> {
-    pub(super) fn new(capacity: u64) -> Self {
+    /// An empty queue.
+    #[must_use]
+    pub fn new(capacity: u64) -> Self {
         Self {
             capacity,
             used: 0,
@@ -72,17 +80,19 @@ impl<T> FairQueue<T> {
     }
 
     /// Takes capacity if nobody waits for it.
-    pub(super) fn try_take(&mut self, cost: Cost) -> bool {
+    pub fn try_take(&mut self, cost: Cost) -> bool {
         let is_free = self.waiting.is_empty() && self.fits(cost);
         self.used += if is_free { cost.units } else { 0 };
         is_free
     }
 
-    pub(super) fn give_back(&mut self, cost: Cost) {
+    /// Frees what an admitted request took.
+    pub fn give_back(&mut self, cost: Cost) {
         self.used -= cost.units;
     }
 
-    pub(super) fn push(&mut self, flow: Flow, cost: Cost, waker: T) -> Ticket {
+    /// Adds a waiter.
+    pub fn push(&mut self, flow: Flow, cost: Cost, waker: T) -> Ticket {
         let flows = self.users.entry(flow.user.clone()).or_default();
         flows.entry(flow.address).or_default();
         let sharers = flows.len() as u64;
@@ -98,7 +108,7 @@ impl<T> FairQueue<T> {
     }
 
     /// Admits the next waiter if it fits.
-    pub(super) fn pop(&mut self) -> Option<T> {
+    pub fn pop(&mut self) -> Option<T> {
         let (&ticket, next) = self.waiting.first_key_value()?;
         if !self.fits(next.cost) {
             return None;
@@ -108,7 +118,7 @@ impl<T> FairQueue<T> {
     }
 
     /// Takes a waiter out; `None` if it was admitted or removed before.
-    pub(super) fn remove(&mut self, ticket: Ticket) -> Option<T> {
+    pub fn remove(&mut self, ticket: Ticket) -> Option<T> {
         let Waiter { flow, cost, waker } = self.waiting.remove(&ticket)?;
         self.waiting_bytes -= cost.bytes;
         let flows = self.users.get_mut(&flow.user).expect("it has a waiter");
@@ -124,17 +134,19 @@ impl<T> FairQueue<T> {
     }
 
     /// While waiters take more than `bytes_max`, takes out the one that would be served last.
-    pub(super) fn shed(&mut self, bytes_max: u64) -> Option<T> {
+    pub fn shed(&mut self, bytes_max: u64) -> Option<T> {
         let (&last, _) = self.waiting.last_key_value()?;
         (self.waiting_bytes > bytes_max).then(|| self.remove(last))?
     }
 
-    pub(super) fn len(&self) -> usize {
+    /// How many requests wait.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
         self.waiting.len()
     }
 
     /// Each flow that waits, with the number of its requests.
-    pub(super) fn backlogs(&self) -> impl Iterator<Item = (Flow, usize)> {
+    pub fn backlogs(&self) -> impl Iterator<Item = (Flow, usize)> {
         self.users.iter().flat_map(|(user, flows)| {
             flows.iter().map(|(&address, backlog)| {
                 let user = user.clone();

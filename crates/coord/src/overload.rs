@@ -1,0 +1,231 @@
+//! The cluster's mode and users' rate limits (docs/operating/overload.md).
+//!
+//! Servers detect overload on their own. They report it here, so that planners and operators see
+//! one mode.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_record::Subject;
+use quorate_text::{Message, Quantity};
+use quorate_types::{Action, ClusterMode, ClusterTime, FeatureLevel, Principal, ReplicaId};
+use serde::{Deserialize, Serialize};
+
+use crate::access::permissions::Needs;
+use crate::command::{Envelope, Subcommand, validate};
+use crate::context::Context;
+use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::reply::Outcome;
+use crate::state::State;
+
+/// An overloaded server repeats its report this often.
+const RENEW_MS: u64 = 2_000;
+/// The leader ends a report that was not repeated for this long: its server may be dead.
+const STALE_MS: u64 = 8_000;
+const RATE_LIMITS_MAX: usize = 1_000;
+
+/// A server's word that it is overloaded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OverloadReport {
+    /// What waits there, and whose requests, for people.
+    pub why: String,
+    renewed_at: ClusterTime,
+}
+
+/// A leader's word that it is slow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SlowLeader {
+    /// The leader.
+    pub server: ReplicaId,
+    /// How long it typically waits for a processor and for its disk.
+    pub delay_us: u64,
+    /// When it said so.
+    pub at: ClusterTime,
+}
+
+/// All that the cluster knows and was told about its load.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Overload {
+    /// The overloaded servers.
+    pub reports: BTreeMap<ReplicaId, OverloadReport>,
+    /// The mode that an operator has fixed, and who did.
+    pub pin: Option<(ClusterMode, Principal)>,
+    /// Requests a second that each server accepts from a user.
+    pub rate_limits: BTreeMap<String, u32>,
+    /// The last leader that found itself slow.
+    pub slow_leader: Option<SlowLeader>,
+    /// When the mode last changed.
+    pub(crate) changed_at: ClusterTime,
+}
+
+impl Overload {
+    /// The mode in force.
+    #[must_use]
+    pub fn mode(&self) -> ClusterMode {
+        match (&self.pin, self.reports.is_empty()) {
+            (Some((mode, _)), _) => *mode,
+            (None, true) => ClusterMode::Normal,
+            (None, false) => ClusterMode::Degraded,
+        }
+    }
+
+    /// What a server has to propose, if anything. `why` is set while it is overloaded.
+    #[must_use]
+    pub fn due_report(
+        &self,
+        (server, leads): (ReplicaId, bool),
+        why: Option<String>,
+        now: ClusterTime,
+    ) -> Option<OverloadCommand> {
+        let age_ms = |report: &OverloadReport| now.ms_since(report.renewed_at);
+        match (self.reports.get(&server), why) {
+            (None, Some(why)) => Some(OverloadCommand::Begin { server, why }),
+            (Some(_), None) => Some(OverloadCommand::End { server }),
+            (Some(own), Some(why)) if age_ms(own) >= RENEW_MS => {
+                Some(OverloadCommand::Renew { server, why })
+            }
+            _ => (self.reports.iter())
+                .find(|(_, it)| leads && age_ms(it) >= STALE_MS)
+                .map(|(&server, _)| OverloadCommand::End { server }),
+        }
+    }
+
+    /// Reports are about the old cluster's servers. Operators' settings stay.
+    pub(crate) fn restored(&self) -> Self {
+        Self {
+            reports: BTreeMap::new(),
+            slow_leader: None,
+            ..self.clone()
+        }
+    }
+}
+
+/// A command about load. Positions are encoded: add variants at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OverloadCommand {
+    /// A server is overloaded.
+    Begin {
+        /// The server.
+        server: ReplicaId,
+        /// What waits there.
+        why: String,
+    },
+    /// It still is. This is not recorded.
+    Renew {
+        /// The server.
+        server: ReplicaId,
+        /// What waits there.
+        why: String,
+    },
+    /// It is no longer, or has fallen silent.
+    End {
+        /// The server.
+        server: ReplicaId,
+    },
+    /// The leader is slow, so that a much faster follower may take over.
+    SlowLeader {
+        /// The leader.
+        server: ReplicaId,
+        /// How long it typically waits for a processor and for its disk.
+        delay_us: u64,
+    },
+    /// Fixes the mode, or with `None` lets it follow the reports.
+    Pin(Option<ClusterMode>),
+    /// Sets a user's rate limit; 0 removes it.
+    LimitRate {
+        /// The user.
+        user: Principal,
+        /// Requests a second, at each server.
+        per_second: u32,
+    },
+}
+
+impl Subcommand for OverloadCommand {
+    fn feature_level(&self) -> FeatureLevel {
+        FEATURE_LEVEL_OF_PLANNERS
+    }
+
+    fn needs(&self) -> Needs<'_> {
+        match self {
+            // No call of a client leads to these.
+            Self::Begin { .. }
+            | Self::Renew { .. }
+            | Self::End { .. }
+            | Self::SlowLeader { .. } => Needs::Nothing,
+            Self::Pin(_) => Needs::Right(Action::Operate, ""),
+            Self::LimitRate { .. } => Needs::Right(Action::ChangeAccess, ""),
+        }
+    }
+
+    fn audit(&self) -> Option<(Message, Vec<Subject>)> {
+        let what = match self.clone() {
+            Self::Begin { server, why } => Message::ServerOverloaded { server, why },
+            Self::End { server } => Message::OverloadOver { server },
+            Self::Pin(mode) => Message::PinMode { mode },
+            Self::LimitRate { user, per_second } => Message::LimitRate { user, per_second },
+            Self::Renew { .. } | Self::SlowLeader { .. } => return None,
+        };
+        Some((what, Vec::new()))
+    }
+
+    fn size_bytes(&self) -> usize {
+        match self {
+            Self::Begin { why, .. } | Self::Renew { why, .. } => why.len(),
+            Self::LimitRate { user, .. } => user.as_str().len(),
+            Self::End { .. } | Self::SlowLeader { .. } | Self::Pin(_) => 0,
+        }
+    }
+
+    fn effort(&self, _: &State) -> usize {
+        1
+    }
+
+    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
+        let (before, now) = (state.overload.mode(), state.cluster_time);
+        let overload = Arc::make_mut(&mut state.overload);
+        match self.clone() {
+            Self::Renew { server, .. } if !overload.reports.contains_key(&server) => {}
+            Self::Begin { server, why } | Self::Renew { server, why } => {
+                let renewed_at = now;
+                (overload.reports).insert(server, OverloadReport { why, renewed_at });
+            }
+            Self::End { server } => drop(overload.reports.remove(&server)),
+            Self::SlowLeader { server, delay_us } => {
+                overload.slow_leader = Some(SlowLeader {
+                    server,
+                    delay_us,
+                    at: now,
+                });
+            }
+            Self::Pin(mode) => overload.pin = mode.map(|it| (it, envelope.principal.clone())),
+            Self::LimitRate {
+                user,
+                per_second: 0,
+            } => drop(overload.rate_limits.remove(user.as_str())),
+            Self::LimitRate { user, per_second } => {
+                let is_new = !overload.rate_limits.contains_key(user.as_str());
+                let count = overload.rate_limits.len() + usize::from(is_new);
+                validate::at_most(Quantity::RateLimits, count, RATE_LIMITS_MAX)?;
+                (overload.rate_limits).insert(user.as_str().to_owned(), per_second);
+            }
+        }
+        if overload.mode() != before {
+            overload.changed_at = now;
+        }
+        cx.changed = true;
+        State::done()
+    }
+}
+
+impl State {
+    /// The mode, its reasons, and the rate limits.
+    #[must_use]
+    pub fn overload(&self) -> &Overload {
+        &self.overload
+    }
+
+    /// Whether rebalancing, spreading and operations wait.
+    pub(crate) fn is_degraded(&self) -> bool {
+        self.overload.mode() == ClusterMode::Degraded
+    }
+}

@@ -1,0 +1,226 @@
+//! The rules of admission: what a request costs, how long it may wait, and when waiting means
+//! overload (docs/operating/overload.md). The server does the waiting.
+//!
+//! Each [`Class`] has a capacity of its own, and a fair queue in front of it. Vital work has no
+//! class, and stays fast because little else is under way.
+
+mod queue;
+
+use std::time::Duration;
+
+use quorate_coord::kv::KvOp;
+use quorate_coord::{Command, OperationCommand, ShardCommand, State};
+use quorate_types::Time;
+
+pub use self::queue::{Cost, FairQueue, Flow, Ticket};
+
+const WAIT_MAX: Duration = Duration::from_secs(5);
+/// A wait of this length counts as overload, until none was as long for [`CALM_TIME`].
+const WAIT_LONG: Duration = Duration::from_millis(200);
+const CALM_TIME: Duration = Duration::from_secs(5);
+/// A shorter overload is a burst, which does not change the cluster's mode.
+const BURST_MAX: Duration = Duration::from_secs(1);
+/// What a waiting request takes beside its content.
+const REQUEST_BYTES: u64 = 4 << 10;
+/// The bytes that each class of writes may have in the log unapplied, for each [`ROUND_TRIP`].
+const WINDOW_BYTES: u64 = 512 << 10;
+const ROUND_TRIP: Duration = Duration::from_millis(2);
+const ROUND_TRIPS_MAX: u64 = 32;
+/// A small write costs as much as this many bytes.
+const WRITE_BYTES_MIN: u64 = 1 << 10;
+/// A write of this size is bulk, and so is one that visits this many keys or groups.
+const BULK_BYTES: u64 = 16 << 10;
+const BULK_EFFORT: usize = 500;
+
+/// The kinds of work that cannot take each other's capacity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    /// Small changes.
+    Writes,
+    /// Large changes, and those that visit much.
+    BulkWrites,
+    /// Reads of many keys or groups.
+    RangeReads,
+    /// Watches that read old changes.
+    CatchUps,
+}
+
+impl Class {
+    /// All classes, in the order of their numbers.
+    pub const ALL: [Self; 4] = [
+        Self::Writes,
+        Self::BulkWrites,
+        Self::RangeReads,
+        Self::CatchUps,
+    ];
+
+    /// Its name in metrics.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Writes => "writes",
+            Self::BulkWrites => "bulk_writes",
+            Self::RangeReads => "range_reads",
+            Self::CatchUps => "catch_ups",
+        }
+    }
+
+    /// Its capacity on a server whose farthest peer has this round trip.
+    #[must_use]
+    pub fn capacity(self, processors: usize, round_trip: Duration) -> u64 {
+        let trips = round_trip.div_duration_f64(ROUND_TRIP) as u64;
+        match self {
+            Self::Writes | Self::BulkWrites => WINDOW_BYTES * trips.clamp(1, ROUND_TRIPS_MAX),
+            // The other half is for everything else.
+            Self::RangeReads => processors.div_ceil(2) as u64,
+            // These also wait for their clients.
+            Self::CatchUps => processors as u64 * 2,
+        }
+    }
+}
+
+impl Cost {
+    /// That of a read or a catch-up.
+    pub const READ: Self = Self {
+        units: 1,
+        bytes: REQUEST_BYTES,
+    };
+}
+
+/// What a command takes.
+#[derive(Clone, Copy, Debug)]
+pub struct WriteCost {
+    /// Where it waits.
+    pub class: Class,
+    /// How much of the capacity it uses.
+    pub cost: Cost,
+    /// Whether it may add keys or groups. Other commands pass when memory is short, since they may
+    /// be the way out.
+    pub grows: bool,
+}
+
+impl WriteCost {
+    /// `None` for a vital command.
+    #[must_use]
+    pub fn of(command: &Command, state: &State) -> Option<Self> {
+        // Answers to polls, agents' reports, which their keep-alives depend on, and what steers an
+        // overload.
+        if let Command::Shards(ShardCommand::Report { .. })
+        | Command::ReportStep { .. }
+        | Command::Overload(_)
+        | Command::Operations(
+            OperationCommand::Offer { .. } | OperationCommand::EndStep { .. },
+        ) = command
+        {
+            return None;
+        }
+        let size = command.size_bytes() as u64;
+        let (class, units) = match state.command_effort(command, BULK_EFFORT) {
+            BULK_EFFORT.. => (Class::BulkWrites, ROUND_TRIPS_MAX * WINDOW_BYTES),
+            _ if size >= BULK_BYTES => (Class::BulkWrites, size),
+            effort => (
+                Class::Writes,
+                size.max(WRITE_BYTES_MIN * effort.max(1) as u64),
+            ),
+        };
+        let grows = match command {
+            Command::Kv { op, .. } => puts(op),
+            Command::CreateGroups { .. } | Command::CreateShards { .. } => true,
+            _ => false,
+        };
+        let bytes = size + REQUEST_BYTES;
+        let cost = Cost { units, bytes };
+        Some(Self { class, cost, grows })
+    }
+}
+
+fn puts(op: &KvOp) -> bool {
+    match op {
+        KvOp::Put(_) => true,
+        KvOp::Txn(txn) => txn.success.iter().chain(&txn.failure).any(puts),
+        KvOp::Range(_) | KvOp::DeleteRange(_) => false,
+    }
+}
+
+/// How long a request may wait: at most half of its deadline, so that it can still finish.
+#[must_use]
+pub fn wait_limit(timeout: Option<Duration>) -> Duration {
+    timeout.map_or(WAIT_MAX, |it| WAIT_MAX.min(it / 2))
+}
+
+/// The first and the last long wait of a class's latest overload.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Strain(Option<(Time, Time)>);
+
+impl Strain {
+    /// A request was admitted after this long, or with `None` was refused.
+    pub fn note(&mut self, now: Time, waited: Option<Duration>) {
+        if waited.is_none_or(|it| it >= WAIT_LONG) {
+            let began = self.spell(now).map_or(now, |(began, _)| began);
+            self.0 = Some((began, now));
+        }
+    }
+
+    fn spell(&self, now: Time) -> Option<(Time, Time)> {
+        self.0.filter(|(_, last)| now.since(*last) < CALM_TIME)
+    }
+
+    /// Whether the class is overloaded. That begins after a second, and ends much more slowly.
+    #[must_use]
+    pub fn is_overloaded(&self, now: Time) -> bool {
+        (self.spell(now)).is_some_and(|(began, last)| last.since(began) >= BURST_MAX)
+    }
+}
+
+/// One user's token bucket, which holds the requests of one second.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RateBucket {
+    /// When the bucket is full again.
+    full_at: Time,
+}
+
+impl RateBucket {
+    /// Takes one request.
+    ///
+    /// # Errors
+    /// The time until there is room for one.
+    pub fn take(&mut self, now: Time, per_second: u32) -> Result<(), Duration> {
+        let second = Duration::from_secs(1);
+        let full_at = self.full_at.max(now) + second / per_second.max(1);
+        if full_at > now + second {
+            return Err(full_at.since(now + second));
+        }
+        self.full_at = full_at;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(ms: u64) -> Time {
+        Time::ZERO + Duration::from_millis(ms)
+    }
+
+    #[test]
+    fn a_burst_is_no_overload_and_a_lull_does_not_end_one() {
+        let mut strain = Strain::default();
+        strain.note(at(0), None);
+        strain.note(at(900), Some(WAIT_LONG));
+        strain.note(at(2_000), Some(WAIT_LONG / 2));
+        assert!(!strain.is_overloaded(at(2_000)));
+        strain.note(at(6_000), None);
+        assert!(!strain.is_overloaded(at(6_000)), "this is another burst");
+        strain.note(at(7_000), None);
+        assert!(strain.is_overloaded(at(11_999)) && !strain.is_overloaded(at(12_000)));
+    }
+
+    #[test]
+    fn a_user_gets_its_rate_and_one_second_in_advance() {
+        let mut bucket = RateBucket::default();
+        let taken = (0..10_000).filter(|ms| bucket.take(at(*ms), 50).is_ok());
+        assert_eq!(taken.count(), 549);
+        assert_eq!(bucket.take(at(9_999), 50), Err(Duration::from_millis(1)));
+    }
+}

@@ -1,0 +1,117 @@
+//! The memory limit of this process's cgroup, and how near the process is to it.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The rest is for snapshots, the kernel's buffers, and what other servers have admitted.
+const SHORT_PERCENT: u64 = 65;
+const CRITICAL_PERCENT: u64 = 80;
+/// Version 1 of cgroups writes "no limit" as a number above this.
+const UNLIMITED: u64 = 1 << 60;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Pressure {
+    None,
+    /// Bulk work is refused.
+    Short,
+    /// All that adds data is refused.
+    Critical,
+}
+
+#[derive(Debug)]
+pub(crate) struct Memory {
+    limit: AtomicU64,
+    used: AtomicU64,
+}
+
+impl Memory {
+    pub(crate) fn with_limit(limit: Option<u64>) -> Self {
+        Self {
+            limit: AtomicU64::new(limit.unwrap_or(UNLIMITED)),
+            used: AtomicU64::new(0),
+        }
+    }
+
+    pub(super) fn limit(&self) -> Option<u64> {
+        Some(self.limit.load(Ordering::Relaxed)).filter(|it| *it < UNLIMITED)
+    }
+
+    pub(super) fn set_limit(&self, limit: Option<u64>) {
+        (self.limit).store(limit.unwrap_or(UNLIMITED), Ordering::Relaxed);
+    }
+
+    pub(super) fn note(&self, used: u64) {
+        self.used.store(used, Ordering::Relaxed);
+    }
+
+    pub(super) fn pressure(&self) -> Pressure {
+        let used = self.used.load(Ordering::Relaxed);
+        match self.limit().map(|limit| used * 100 / limit.max(1)) {
+            Some(CRITICAL_PERCENT..) => Pressure::Critical,
+            Some(SHORT_PERCENT..) => Pressure::Short,
+            _ => Pressure::None,
+        }
+    }
+
+    /// Describes a shortage for people.
+    pub(super) fn shortage(&self) -> Option<String> {
+        let limit = self.limit().filter(|_| self.pressure() > Pressure::None)?;
+        let used = self.used.load(Ordering::Relaxed);
+        Some(format!(
+            "memory is short, with {} of {} MiB in use",
+            used >> 20,
+            limit >> 20
+        ))
+    }
+}
+
+/// The lowest limit of this process's cgroup and its ancestors.
+pub(crate) fn cgroup_limit() -> Option<u64> {
+    let cgroups = std::fs::read_to_string("/proc/self/cgroup").ok()?;
+    limit_below(Path::new("/sys/fs/cgroup"), &cgroups)
+}
+
+fn limit_below(root: &Path, cgroups: &str) -> Option<u64> {
+    let files = cgroups.lines().flat_map(|line| limit_files(root, line));
+    let limits = files.filter_map(|it| std::fs::read_to_string(it).ok()?.trim().parse().ok());
+    limits.filter(|it| *it < UNLIMITED).min()
+}
+
+/// A container may see only the top of its path, so missing files are no error.
+fn limit_files(root: &Path, line: &str) -> Vec<PathBuf> {
+    let mut fields = line.splitn(3, ':').skip(1);
+    let (mount, file) = match fields.next() {
+        Some("") => ("", "memory.max"),
+        Some("memory") => ("memory", "memory.limit_in_bytes"),
+        _ => return Vec::new(),
+    };
+    let path = Path::new(fields.next().unwrap_or("").trim_start_matches('/'));
+    (path
+        .ancestors()
+        .map(|it| root.join(mount).join(it).join(file)))
+    .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lowest_limit_on_the_way_to_the_root_counts_in_both_versions() {
+        let root = tempfile::tempdir().unwrap();
+        for (file, text) in [
+            ("pod/memory.max", "1000\n"),
+            ("pod/server/memory.max", "max\n"),
+            ("memory/memory.limit_in_bytes", "2000\n"),
+            ("memory/a/memory.limit_in_bytes", "9223372036854771712\n"),
+        ] {
+            let path = root.path().join(file);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        }
+        let limit = |cgroups| limit_below(root.path(), cgroups);
+        assert_eq!(limit("0::/pod/server\n"), Some(1_000));
+        assert_eq!(limit("5:cpu:/pod\n4:memory:/a/hidden\n0::/\n"), Some(2_000));
+        assert_eq!(limit("0::/other\n"), None);
+    }
+}

@@ -1,0 +1,90 @@
+//! Keeps admission's view of this server up to date, and tells the cluster of an overload.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_consensus::Role;
+use tokio::time::sleep;
+
+use super::memory::cgroup_limit;
+use crate::api::ApiState;
+use crate::metrics::resident_bytes;
+
+const MEMORY_INTERVAL: Duration = Duration::from_millis(50);
+const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
+const REPORT_INTERVAL: Duration = Duration::from_millis(500);
+/// Most users that get a series in the metrics.
+const USERS_MAX: usize = 100;
+
+/// Runs until it is dropped.
+pub(crate) async fn follow_forever(api: Arc<ApiState>) {
+    tokio::join!(follow_memory(&api), follow_queues(&api), report(&api));
+}
+
+async fn follow_memory(api: &ApiState) {
+    let memory = &api.calls.admission.memory;
+    loop {
+        // A container's limit can be changed while it runs.
+        memory.set_limit(cgroup_limit());
+        (api.metrics.memory_limit_bytes).set(memory.limit().unwrap_or(0) as f64);
+        let began = Instant::now();
+        while began.elapsed() < LIMIT_INTERVAL {
+            let used = resident_bytes().unwrap_or(0);
+            memory.note(used);
+            // No flood takes 4 GiB within the longer interval.
+            let is_far = memory.limit().is_none_or(|limit| limit > used + (4 << 30));
+            sleep(if is_far {
+                LIMIT_INTERVAL
+            } else {
+                MEMORY_INTERVAL
+            })
+            .await;
+        }
+    }
+}
+
+async fn follow_queues(api: &ApiState) {
+    let (admission, mut was_overloaded) = (&api.calls.admission, false);
+    let mut users = BTreeMap::new();
+    loop {
+        sleep(Duration::from_secs(1)).await;
+        let round_trips = api.peers.round_trips(Instant::now());
+        let farthest = round_trips.iter().map(|(_, it)| it.least).max();
+        admission.resize(farthest.unwrap_or_default());
+        let overload = admission.overload();
+        api.metrics.overloaded.set(u8::from(overload.is_some()));
+        users.values_mut().for_each(|it| *it = 0);
+        for (flow, requests) in overload.iter().flat_map(|_| admission.heaviest()) {
+            if users.len() < USERS_MAX || users.contains_key(&flow.user) {
+                *users.entry(flow.user).or_default() += requests;
+            }
+        }
+        for (user, requests) in &users {
+            (api.metrics.heaviest_caller(user.as_str())).set(*requests as f64);
+        }
+        match (
+            std::mem::replace(&mut was_overloaded, overload.is_some()),
+            overload,
+        ) {
+            (false, Some(why)) => tracing::warn!(why, "this server is overloaded"),
+            (true, None) => tracing::info!("the overload is over"),
+            _ => {}
+        }
+    }
+}
+
+async fn report(api: &ApiState) {
+    loop {
+        sleep(REPORT_INTERVAL).await;
+        let leads = api.role.borrow().role == Role::Leader;
+        let due = {
+            let version = api.publisher.version();
+            let (why, now) = (api.calls.admission.overload(), version.cluster_time_now());
+            (version.state.overload()).due_report((api.own, leads), why, now)
+        };
+        if let Some(command) = due {
+            api.report_load(command).await;
+        }
+    }
+}

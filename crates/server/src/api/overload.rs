@@ -1,0 +1,53 @@
+//! The cluster's mode and the rate limits.
+
+use quorate_coord::{Command, Overload, OverloadCommand, RequestKey};
+use quorate_replica::Response;
+use quorate_types::{Action, Principal, Revision, TraceId};
+use quorate_wire::api::{ApiError, CONTRACT, Caller, GetOverload, OverloadView};
+
+use super::ApiState;
+
+/// Why the mode is what it is: a pin first, then each overloaded server.
+pub(super) fn reasons(overload: &Overload) -> Vec<String> {
+    let pin = (overload.pin.iter()).map(|(_, by)| format!("{:?} has pinned it", by.as_str()));
+    let reports = (overload.reports.iter())
+        .map(|(server, it)| format!("server {server} is overloaded: {}", it.why));
+    pin.chain(reports).collect()
+}
+
+impl ApiState {
+    pub(super) async fn get_overload(
+        &self,
+        caller: &Caller,
+        request: GetOverload,
+    ) -> Result<OverloadView, ApiError> {
+        let version = (self.read(caller, request.freshness, Action::View, None)).await?;
+        let overload = version.state.overload();
+        Ok(OverloadView::new(
+            overload.mode(),
+            overload.pin.is_some(),
+            reasons(overload),
+            overload.rate_limits.clone(),
+        ))
+    }
+
+    /// Proposes this server's own word about load, and waits until it sees the effect. The caller
+    /// tries again if there is none.
+    pub(crate) async fn report_load(&self, command: OverloadCommand) {
+        let command = Command::Overload(command);
+        if self.publisher.version().state.feature_level() < command.feature_level() {
+            return;
+        }
+        let own = Principal::new("quorate").expect("a valid name");
+        let request = self.proposal(
+            own,
+            TraceId::default(),
+            RequestKey::Unkeyed,
+            CONTRACT,
+            command,
+        );
+        if let Response::Applied { index, .. } = self.calls.call(request).await {
+            drop(self.publisher.reached(index, Revision::ZERO).await);
+        }
+    }
+}

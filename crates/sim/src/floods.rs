@@ -1,0 +1,356 @@
+//! A fourth world: floods of writes against three servers' admission (docs/simulation.md#floods).
+//!
+//! Costs, queues, overload and the mode are the shipping code. The log is one queue that takes time
+//! by its own measure. The checks see only what callers waited, and the mode that operators saw.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use fastrand::Rng;
+use quorate_coord::kv::{KvOp, Put};
+use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, RequestKey, State};
+use quorate_replica::admission::{Class, FairQueue, Flow, Strain, Ticket, WriteCost, wait_limit};
+use quorate_types::{
+    ClusterMode, ClusterTime, ContractVersion, Principal, ReplicaId, Term, Time, TraceId, WallTime,
+};
+
+use crate::checkers::{Verdict, Violation};
+use crate::stores::Counts;
+
+const SERVERS: usize = 3;
+const MS: u64 = 1_000;
+const FLOOD_FROM_US: u64 = 1_000 * MS;
+const LOOK_US: u64 = 500 * MS;
+const VITAL_MAX_US: u64 = 250 * MS;
+const QUIET_MAX_US: u64 = 300 * MS;
+/// How long after the flood's last answer the mode may still be degraded.
+const RECOVERY_MAX_US: u64 = 10_000 * MS;
+/// The caller that writes ten times a second.
+const QUIET: usize = 0;
+
+/// What must have happened in a range of seeds, or its checks have shown nothing.
+pub const EXPECTED: [&str; 5] = [
+    "vital entries",
+    "quiet writes",
+    "refusals",
+    "degraded modes",
+    "servers lost while degraded",
+];
+
+enum Event {
+    Ask(usize),
+    /// A caller's wait for admission is over, if it still has this place.
+    GiveUp(usize, Ticket),
+    Applied(usize),
+    Reported(Box<Command>),
+    Look,
+}
+
+/// A client with one request under way.
+struct Caller {
+    server: usize,
+    flow: Flow,
+    bytes: u64,
+    cost: WriteCost,
+    asked_us: u64,
+}
+
+struct Server {
+    classes: [(FairQueue<usize>, Strain); 4],
+    is_lost: bool,
+}
+
+struct World {
+    random: Rng,
+    now_us: u64,
+    queue: BTreeMap<(u64, u64), Event>,
+    queued: u64,
+    state: State,
+    servers: Vec<Server>,
+    callers: Vec<Caller>,
+    bytes_per_us: u64,
+    /// When the log has applied all that it holds.
+    log_free_us: u64,
+    flood_until_us: u64,
+    /// The first and last time that the flood's callers waited a second, and its last answer.
+    suffered_us: Option<(u64, u64)>,
+    answered_us: u64,
+    mode_changes: u32,
+    counts: Counts,
+    traces: bool,
+}
+
+fn broken(checker: &'static str, what: String) -> Verdict {
+    Err(Violation {
+        checker,
+        guarantee: "8: vital requests keep their latency under overload, and the mode follows it",
+        what,
+    })
+}
+
+/// Runs one seed.
+#[must_use]
+pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
+    let mut random = Rng::with_seed(seed);
+    let server = |_| Server {
+        classes: Class::ALL.map(|it| {
+            (
+                FairQueue::new(it.capacity(2, Duration::ZERO)),
+                Strain::default(),
+            )
+        }),
+        is_lost: false,
+    };
+    let mut world = World {
+        now_us: 0,
+        queue: BTreeMap::new(),
+        queued: 0,
+        state: State::new(),
+        servers: (0..SERVERS).map(server).collect(),
+        callers: Vec::new(),
+        bytes_per_us: random.u64(40..200),
+        log_free_us: 0,
+        flood_until_us: random.u64(8_000..15_000) * MS,
+        suffered_us: None,
+        answered_us: 0,
+        mode_changes: 0,
+        counts: Counts::new(),
+        traces,
+        random,
+    };
+    let verdict = world.play();
+    (world.counts, verdict.err())
+}
+
+impl World {
+    fn play(&mut self) -> Verdict {
+        let level = FEATURE_LEVEL_MAX;
+        self.apply(Command::RaiseFeatureLevel { level });
+        self.add_callers(1, 10, 0);
+        for _ in 0..self.random.u8(1..=3) {
+            let (count, bytes) = match self.random.u8(..3) {
+                0 => (self.random.usize(2_000..10_000), self.random.u64(1..1_000)),
+                1 => (
+                    self.random.usize(500..4_000),
+                    self.random.u64(1_000..40_000),
+                ),
+                _ => (
+                    self.random.usize(100..2_000),
+                    self.random.u64(40_000..1_500_000),
+                ),
+            };
+            self.add_callers(count, bytes, FLOOD_FROM_US);
+        }
+        self.at(0, Event::Look);
+        while let Some(((at_us, _), event)) = self.queue.pop_first() {
+            self.now_us = at_us;
+            match event {
+                Event::Ask(caller) => self.on_ask(caller),
+                Event::GiveUp(caller, ticket) => self.on_give_up(caller, ticket)?,
+                Event::Applied(caller) => self.on_applied(caller)?,
+                Event::Reported(command) => self.on_reported(*command)?,
+                Event::Look if at_us > self.flood_until_us + 2 * RECOVERY_MAX_US => break,
+                Event::Look => self.on_look()?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Callers on one connection to each server. All are the same user.
+    fn add_callers(&mut self, count: usize, bytes: u64, from_us: u64) {
+        let op = KvOp::Put(Put {
+            key: "k".into(),
+            value: vec![0; bytes as usize].into(),
+            ..Put::default()
+        });
+        let cost = WriteCost::of(&Command::Kv { caller: None, op }, &self.state);
+        let flow = Flow {
+            user: Principal::new("sim").expect("a valid name"),
+            address: Some(([127, 0, 0, 1], self.callers.len() as u16).into()),
+        };
+        let servers = self.random.usize(1..=SERVERS);
+        for at in 0..count {
+            self.at(from_us, Event::Ask(self.callers.len()));
+            self.callers.push(Caller {
+                server: at % servers,
+                flow: flow.clone(),
+                bytes,
+                cost: cost.expect("a put is not vital"),
+                asked_us: 0,
+            });
+        }
+    }
+
+    fn at(&mut self, at_us: u64, event: Event) {
+        self.queued += 1;
+        self.queue.insert((at_us, self.queued), event);
+    }
+
+    fn now(&self) -> Time {
+        Time::ZERO + Duration::from_micros(self.now_us)
+    }
+
+    fn count(&mut self, what: &'static str) {
+        *self.counts.entry(what).or_default() += 1;
+    }
+
+    /// Returns when the entry is applied.
+    fn append(&mut self, bytes: u64) -> u64 {
+        self.log_free_us = self.log_free_us.max(self.now_us) + 50 + bytes / self.bytes_per_us;
+        self.log_free_us
+    }
+
+    fn class_of(&mut self, caller: usize) -> &mut (FairQueue<usize>, Strain) {
+        let Caller { server, cost, .. } = &self.callers[caller];
+        &mut self.servers[*server].classes[cost.class as usize]
+    }
+
+    fn on_ask(&mut self, caller: usize) {
+        let Caller {
+            server, flow, cost, ..
+        } = &self.callers[caller];
+        if self.now_us >= self.flood_until_us || self.servers[*server].is_lost {
+            return;
+        }
+        let (flow, cost) = (flow.clone(), cost.cost);
+        self.callers[caller].asked_us = self.now_us;
+        let ticket = self.class_of(caller).0.push(flow, cost, caller);
+        self.dispatch(caller);
+        let limit = wait_limit(Some(Duration::from_secs(5)));
+        self.at(
+            self.now_us + limit.as_micros() as u64,
+            Event::GiveUp(caller, ticket),
+        );
+    }
+
+    /// Admits what fits in a caller's queue.
+    fn dispatch(&mut self, beside: usize) {
+        while let Some(caller) = self.class_of(beside).0.pop() {
+            let (now, waited_us) = (self.now(), self.now_us - self.callers[caller].asked_us);
+            (self.class_of(caller).1).note(now, Some(Duration::from_micros(waited_us)));
+            let applied_us = self.append(self.callers[caller].bytes);
+            self.at(applied_us, Event::Applied(caller));
+        }
+    }
+
+    fn on_give_up(&mut self, caller: usize, ticket: Ticket) -> Verdict {
+        let now = self.now();
+        let (queue, strain) = self.class_of(caller);
+        if queue.remove(ticket).is_none() {
+            return Ok(());
+        }
+        strain.note(now, None);
+        self.count("refusals");
+        self.dispatch(caller);
+        let retry_us = self.random.u64(100..500) * MS;
+        self.answer(caller, retry_us)
+    }
+
+    fn on_applied(&mut self, caller: usize) -> Verdict {
+        let cost = self.callers[caller].cost.cost;
+        self.class_of(caller).0.give_back(cost);
+        self.dispatch(caller);
+        self.answer(caller, if caller == QUIET { 100 * MS } else { MS })
+    }
+
+    fn answer(&mut self, caller: usize, pause_us: u64) -> Verdict {
+        let (now_us, took_us) = (self.now_us, self.now_us - self.callers[caller].asked_us);
+        self.at(now_us + pause_us, Event::Ask(caller));
+        self.answered_us = now_us;
+        if caller == QUIET {
+            self.count("quiet writes");
+            if took_us > QUIET_MAX_US {
+                return broken(
+                    "quiet_callers_pass",
+                    format!("a quiet write took {took_us} us"),
+                );
+            }
+        } else if took_us > 1_000 * MS && !self.servers[self.callers[caller].server].is_lost {
+            self.suffered_us = Some((self.suffered_us.map_or(now_us, |it| it.0), now_us));
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, command: Command) {
+        let envelope = Envelope {
+            principal: Principal::new("sim").expect("a valid name"),
+            request: RequestKey::Unkeyed,
+            trace: TraceId::default(),
+            wall: WallTime(self.now_us / MS),
+            cluster_time: ClusterTime(self.now_us / MS),
+            contract: ContractVersion(1),
+            command,
+        };
+        if self.traces {
+            println!("{:>9} {:?}", self.now_us, envelope.command);
+        }
+        let index = self.state.applied().0.next();
+        let outcome = self.state.apply(index, Term(1), &envelope, &mut Vec::new());
+        outcome.expect("the servers' own command");
+    }
+
+    fn is_degraded(&self) -> bool {
+        self.state.overload().mode() == ClusterMode::Degraded
+    }
+
+    fn on_reported(&mut self, command: Command) -> Verdict {
+        let was_degraded = self.is_degraded();
+        self.apply(command);
+        self.mode_changes += u32::from(self.is_degraded() != was_degraded);
+        if self.is_degraded() && !was_degraded {
+            self.count("degraded modes");
+        }
+        match self.mode_changes {
+            ..=2 => Ok(()),
+            _ => broken(
+                "modes_follow_load",
+                "one flood degraded the cluster twice".into(),
+            ),
+        }
+    }
+
+    /// A vital entry goes to the log, and each server reports what is due.
+    fn on_look(&mut self) -> Verdict {
+        let now_us = self.now_us;
+        self.at(now_us + LOOK_US, Event::Look);
+        self.count("vital entries");
+        let took_us = self.append(100) - now_us;
+        if took_us > VITAL_MAX_US {
+            return broken("vital_entries_are_fast", format!("one took {took_us} us"));
+        }
+        for index in 0..SERVERS {
+            let Server { classes, is_lost } = &self.servers[index];
+            let is_overloaded = classes.iter().any(|(_, it)| it.is_overloaded(self.now()));
+            let (server, why) = (ReplicaId(index as u64 + 1), is_overloaded.then(String::new));
+            let due = (self.state.overload()).due_report(
+                (server, index == 0),
+                why,
+                ClusterTime(now_us / MS),
+            );
+            if let Some(command) = due.filter(|_| !is_lost) {
+                let applied_us = self.append(100);
+                self.at(
+                    applied_us,
+                    Event::Reported(Box::new(Command::Overload(command))),
+                );
+            }
+        }
+        if self.is_degraded() && now_us < self.flood_until_us && self.random.u8(..40) == 0 {
+            self.servers[SERVERS - 1].is_lost = true;
+            self.count("servers lost while degraded");
+        }
+        let is_suffering = (self.suffered_us)
+            .is_some_and(|(first, last)| last > first + 3_000 * MS && now_us < last + LOOK_US);
+        match self.is_degraded() {
+            false if is_suffering => broken(
+                "modes_follow_load",
+                "callers wait, and the mode is normal".into(),
+            ),
+            true if now_us > self.answered_us + RECOVERY_MAX_US => broken(
+                "modes_follow_load",
+                "the flood is over, and the mode is degraded".into(),
+            ),
+            _ => Ok(()),
+        }
+    }
+}
