@@ -6,6 +6,7 @@ mod fleet;
 mod groups;
 mod kv;
 mod operations;
+mod overload;
 mod plans;
 mod replicas;
 mod shards;
