@@ -83,6 +83,8 @@ pub(crate) struct Bid {
     ordered: bool,
     /// Elected only if nobody else is eligible.
     pub(crate) last: bool,
+    /// Its health command fails, or it keeps crashing. It leads only if nobody else can.
+    pub(crate) is_ailing: bool,
 }
 
 impl Bid {
@@ -272,6 +274,9 @@ impl State {
             hash: OnceCell::new(),
             ordered,
             last,
+            is_ailing: !ordered
+                && (self.fails_health(&node.spec.name)
+                    || self.is_unsteady(&node.spec.name) && self.has_replica_set(group.id)),
         }
     }
 
@@ -331,6 +336,9 @@ impl State {
 pub(super) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<(Bid, Criterion)> {
     if bids.iter().any(|bid| !bid.last) {
         bids.retain(|bid| !bid.last);
+    }
+    if bids.iter().any(|bid| !bid.is_ailing) {
+        bids.retain(|bid| !bid.is_ailing);
     }
     let (winner, _) = bids.iter().enumerate().reduce(|a, b| {
         if b.1.compare(a.1, group).0.is_gt() {

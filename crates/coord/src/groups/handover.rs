@@ -59,7 +59,7 @@ impl State {
             return None;
         }
         let mut bids = self.bids(group, group.is_prepared_for(), Some(holder));
-        bids.retain(|bid| bid.priority > priority);
+        bids.retain(|bid| bid.priority > priority && !self.fails_health(&bid.node));
         crate::groups::elect::best(bids, &group.key.name).map(|(bid, _)| bid)
     }
 

@@ -215,6 +215,13 @@ impl State {
         self.groups.balance.trigger();
     }
 
+    /// Looks whether a node that has recovered outranks holders, or leads too little.
+    pub(crate) fn reconsider_node(&mut self, cx: &mut Context<'_>, session: SessionId) {
+        let contended = self.groups_contended(session).map(|it| it.id);
+        (cx.dirty).extend(contended.filter(|id| self.groups.derived.wanting.contains(*id)));
+        self.rebalance_leaders();
+    }
+
     /// The number of voluntary handovers under way.
     #[must_use]
     pub fn spreading(&self) -> usize {
@@ -323,7 +330,7 @@ impl State {
         let mut bids = self.bids(group, group.is_prepared_for(), Some(holder.session));
         bids.retain(|bid| {
             let receiver = expected(self.node(&bid.node).expect("a bidder's node is filed"));
-            bid.is_ranked_at_least(&holder) && evens_out(donor, receiver, moved)
+            !bid.is_ailing && bid.is_ranked_at_least(&holder) && evens_out(donor, receiver, moved)
         });
         match crate::groups::elect::best(bids, &group.key.name) {
             None => Movable::No,

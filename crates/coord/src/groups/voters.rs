@@ -7,9 +7,10 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use quorate_types::{ClusterTime, NodeName, PollAnswer, Revision, SessionId};
+use quorate_types::{ClusterTime, ElectionPolicy, NodeName, PollAnswer, Revision, SessionId};
 use serde::{Deserialize, Serialize};
 
+use super::group::Group;
 use super::{GroupId, GroupStore};
 use crate::state::State;
 
@@ -98,6 +99,24 @@ impl GroupStore {
 }
 
 impl State {
+    /// Whether a poll of a group without a replica set would get its answers from the contenders
+    /// that are up.
+    pub(crate) fn could_poll(&self, group: &Group, is_up: impl Fn(&NodeName) -> bool) -> bool {
+        let sessions = group.contenders.keys();
+        let nodes = sessions.filter_map(|it| self.session(*it)?.node.as_ref());
+        let up = nodes.filter(|it| is_up(it)).count();
+        let voters = self.poll_memory(group.id).map_or(0, |it| it.voters().len());
+        match group.spec.policy {
+            ElectionPolicy::Priority => true,
+            ElectionPolicy::Freshest {
+                answers_min: Some(answers),
+            } => up >= answers as usize,
+            ElectionPolicy::Freshest { answers_min: None } => {
+                up == group.contenders.len() && up >= voters.div_ceil(2)
+            }
+        }
+    }
+
     pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {
         self.groups.polls.0.get(&id).map(Arc::as_ref)
     }

@@ -172,7 +172,11 @@ impl State {
             }
             Kind::End => false,
         };
-        if is_taken {
+        let is_put_off = matches!(action.kind, Kind::Begin(at) | Kind::Order(at)
+            if is_taken && self.operations.operations[&number].steps[at as usize].record.was_put_off);
+        if is_put_off {
+            self.touch_operations(cx);
+        } else if is_taken {
             self.note_advance(cx, number);
         }
         is_taken
@@ -257,6 +261,8 @@ impl State {
         step.record.began = step.record.began.or(wall);
         drop(step);
         self.take_leadership(cx, number, at, &node);
+        // The next action of the same plan must see that this node cannot lead.
+        self.update_bars(cx);
         if self.has_handed_over(&planned.after, &node) {
             self.give_order(number, at);
         }
@@ -292,9 +298,14 @@ impl State {
             self.give_order(number, at);
             return true;
         }
+        // Followers are often unhealthy for a while after a handover. Taking it back would cause
+        // another.
+        if operation.paused.is_none() && budget.awaits_only_health(node) {
+            return false;
+        }
         // A node that has to wait is more useful if it may lead.
         let mut step = self.step_mut(number, at);
-        step.phase = StepPhase::Waiting;
+        (step.phase, step.record.was_put_off) = (StepPhase::Waiting, true);
         let is_untouched = !step.record.is_unsettled;
         drop(step);
         if is_untouched {
@@ -322,6 +333,7 @@ impl State {
         step.returns |= is_on_node && session.is_some();
         let record = &mut step.record;
         (record.is_unsettled, record.had_failed) = (is_on_node, false);
+        record.was_put_off = false;
         if record.first_token == FencingToken::ZERO {
             record.first_token = token;
         }

@@ -80,6 +80,12 @@ impl State {
         (known.expects_session && self.session_of(node).is_none()).then_some(Outage::NoSession)
     }
 
+    /// Whether the last result of a node's health command is a failure.
+    pub(crate) fn fails_health(&self, node: &NodeName) -> bool {
+        let known = self.operations.known_agents.get(node);
+        known.is_some_and(|it| matches!(it.health, NodeHealth::Failing(_)))
+    }
+
     pub(super) fn session_of(&self, node: &NodeName) -> Option<SessionId> {
         self.node(node)?.session
     }
@@ -126,6 +132,11 @@ impl State {
         if before != Some(&agent)
             || known.is_some_and(|it| it.health != health || it.offer_seq != seq)
         {
+            let has_recovered =
+                self.fails_health(node) && !matches!(health, NodeHealth::Failing(_));
+            if let Some(session) = self.session_of(node).filter(|_| has_recovered) {
+                self.reconsider_node(cx, session);
+            }
             // A session works on one node.
             self.remove_agent(session.id);
             self.remember_agent(node, &agent, health, seq);
@@ -208,6 +219,9 @@ impl State {
     pub(super) fn forget_agent(&mut self, cx: &mut Context<'_>, node: &NodeName) -> Outcome {
         if !self.operations.known_agents.contains_key(node) {
             return Err(Rejection::UnknownNode { node: node.clone() });
+        }
+        if let Some(session) = self.session_of(node).filter(|_| self.fails_health(node)) {
+            self.reconsider_node(cx, session);
         }
         let store = Arc::make_mut(&mut self.operations);
         if store.agents.contains_key(node) {

@@ -35,6 +35,10 @@ pub(super) enum Obstacle<'a> {
         needed: usize,
         able: usize,
     },
+    /// The node leads a group whose next poll would lack answers.
+    PollWouldBlock(&'a GroupName),
+    /// A poll is about to need the node's answer.
+    PollIsDue(&'a GroupName),
 }
 
 /// Why a node counts against a budget.
@@ -218,6 +222,14 @@ impl<'a> DisruptionBudget<'a> {
         busy.count() >= self.own.operation.plan.limits.at_once as usize
     }
 
+    /// Whether only failing health commands of others keep a node, and no group needs it meanwhile.
+    pub(super) fn awaits_only_health(&self, node: &'a NodeName) -> bool {
+        let mut others = self.unavailable().iter().filter(|(it, _)| **it != node);
+        self.own.allow(node).is_err()
+            && others.all(|(_, why)| matches!(why, Unavailable::Down(Outage::Unhealthy(_))))
+            && strands(self.state, node, true, &self.claims.disrupted).is_none()
+    }
+
     /// The node on which a step may begin, or why it may not.
     pub(super) fn admit(
         &mut self,
@@ -276,16 +288,21 @@ fn strands<'a>(
     disrupted: &BTreeSet<&NodeName>,
 ) -> Option<Obstacle<'a>> {
     let session = state.session_of(node);
-    let is_up = |name: &NodeName| {
-        let known = state.operations.known_agents.get(name);
-        !disrupted.contains(name)
-            && !known.is_some_and(|it| matches!(it.health, NodeHealth::Failing(_)))
-    };
+    let is_up = |name: &NodeName| !disrupted.contains(name) && !state.fails_health(name);
     // A member that is down may have the only other copy of a write, and a step may wipe it.
     let mut groups = (session.into_iter())
         .flat_map(|it| state.groups_contended(it))
         .chain(state.shards_with_member(node));
     groups.find_map(|group| {
+        if group.is_freshest() && !state.has_replica_set(group.id) && group.holder().is_some() {
+            if group.holder() == session {
+                if !state.could_poll(group, |it| it == node || is_up(it)) {
+                    return Some(Obstacle::PollWouldBlock(&group.key.name));
+                }
+            } else if group.pending.is_some() && is_up(node) {
+                return Some(Obstacle::PollIsDue(&group.key.name));
+            }
+        }
         // Without a handover, the only copy of something may be restarted in place.
         let shard = state.shard(&group.key.name);
         if !needs_others && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
@@ -295,7 +312,10 @@ fn strands<'a>(
         let able = group.contenders.iter().filter(|(id, it)| {
             Some(**id) != session
                 && state.admit(group, **id, it).is_ok_and(|other| {
-                    is_up(&other.spec.name) && !state.is_outsider(group.id, &other.spec.name)
+                    let name = &other.spec.name;
+                    is_up(name)
+                        && !state.is_outsider(group.id, name)
+                        && !state.is_flapping_in(group.id, name)
                 })
         });
         let able = able.take(needed).count();

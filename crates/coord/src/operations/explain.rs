@@ -36,7 +36,14 @@ impl State {
         let (stage, _) = operation.current_stage();
         let steps = operation.plan.steps().zip(&operation.steps).enumerate();
         let waits = steps.map(|(at, (planned, step))| match step.phase {
-            StepPhase::Clearing => Some("its node hands over what it leads".into()),
+            StepPhase::Clearing => {
+                let mut budget = DisruptionBudget::new(self, number, Gate::Order);
+                let is_done = |node| self.has_handed_over(&planned.after, node);
+                Some(match budget.admit(planned) {
+                    Err(it) if step.node.as_ref().is_some_and(is_done) => explain_obstacle(it, &budget),
+                    _ => "its node hands over what it leads".into(),
+                })
+            }
             StepPhase::Returning => Some(self.explain_return(step)),
             StepPhase::Failed if step.record.revocations >= INTERRUPTIONS_MAX => Some(format!(
                 "its agent or leader was lost {INTERRUPTIONS_MAX} times while it ran; look whether it took effect"
@@ -132,6 +139,10 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
                 value.unwrap_or("-")
             )
         }
+        Obstacle::PollWouldBlock(group) => format!(
+            "group {group:?} would elect no successor: a contender that must answer its poll is down"
+        ),
+        Obstacle::PollIsDue(group) => format!("group {group:?} is being handed over"),
         Obstacle::Strands {
             group, needed: 1, ..
         } => format!("group {group:?} would have no other contender"),

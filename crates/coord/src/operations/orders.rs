@@ -347,7 +347,7 @@ impl State {
         let is_known = self.operations.known_agents.contains_key(node);
         let operation = self.operation_mut(number)?;
         let steps = operation.by_node.get(node).cloned();
-        if steps.is_none() && !is_known {
+        if steps.is_none() && !is_known && !operation.progress.leaders.contains(node) {
             return Err(Rejection::UnknownNode { node: node.clone() });
         }
         let open = steps

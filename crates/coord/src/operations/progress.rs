@@ -43,6 +43,9 @@ pub struct StepRecord {
     pub(super) old_session: Option<SessionId>,
     /// Its node was cordoned before the step drained it.
     pub(super) was_cordoned: bool,
+    /// Its node has handed over and was given back without an order, so beginning again is no
+    /// progress.
+    pub(super) was_put_off: bool,
 }
 
 /// An operation's pacing, and what operators decided about it.

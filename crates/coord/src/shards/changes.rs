@@ -17,6 +17,9 @@ use crate::context::Context;
 use crate::groups::GroupId;
 use crate::state::State;
 
+/// A split or merge is called off after so many tries. Each stops its slots, and copies their keys.
+const GIVES_MAX: u8 = 3;
+
 /// What the planner may propose about a replica set. Positions are encoded: add variants at the
 /// end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,6 +68,9 @@ impl State {
         };
         let (version, now) = (self.revision_next(), self.cluster_time);
         self.edit_membership(cx, id, |membership| {
+            if matches!(change, SetChange::Give { .. }) {
+                membership.gives = membership.gives.saturating_add(1);
+            }
             membership.change = Some((change, now));
             membership.version = version;
         });
@@ -310,7 +316,7 @@ impl State {
     pub(super) fn note_resharding(&mut self, cx: &mut Context<'_>, giver: GroupId) {
         if self.has_replica_set(giver) {
             let now = self.cluster_time;
-            self.edit_membership(cx, giver, |it| it.progressed_at = now);
+            self.edit_membership(cx, giver, |it| (it.progressed_at, it.gives) = (now, 0));
         }
     }
 
@@ -338,11 +344,15 @@ impl State {
         parent.or(shard.merges_into.as_ref().map(|_| id))
     }
 
-    /// Whether a shard's split or merge is overdue, or a restore has made its outcome unknown.
+    /// Whether a shard's split or merge is overdue or has failed too often, or a restore has made
+    /// its outcome unknown.
     pub(super) fn is_giving_over(&self, id: GroupId) -> bool {
         let is_restored = self.shards.sets[&self.shards.shards[&id].set].is_restored;
+        let has_failed = (self.membership_of(id)).is_some_and(|it| {
+            it.gives >= GIVES_MAX && !matches!(it.change, Some((SetChange::Give { .. }, _)))
+        });
         self.giving_deadline(id)
-            .is_some_and(|at| is_restored || at <= self.cluster_time)
+            .is_some_and(|at| is_restored || has_failed || at <= self.cluster_time)
     }
 
     /// The shard that takes slots, while it is still filled under this token.

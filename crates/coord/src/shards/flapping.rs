@@ -7,6 +7,7 @@ use imbl::OrdMap;
 use quorate_types::{ClusterTime, NodeName, ShardSpec};
 use serde::{Deserialize, Serialize};
 
+use crate::groups::GroupId;
 use crate::state::State;
 
 /// A host is steady again once a session has lasted this long, and its TTL.
@@ -62,6 +63,24 @@ impl State {
     /// Whether a host has kept losing its sessions for as long as a set waits for an absent one.
     pub(super) fn is_flapping(&self, node: &NodeName, spec: &ShardSpec, now: ClusterTime) -> bool {
         (self.shards.losses.get(node)).is_some_and(|it| it.exceed(spec) && !it.is_over(now))
+    }
+
+    /// The same, for the set of a shard with a replica set.
+    pub(crate) fn is_flapping_in(&self, id: GroupId, node: &NodeName) -> bool {
+        let shard = self
+            .shards
+            .shards
+            .get(&id)
+            .filter(|_| self.has_replica_set(id));
+        shard.is_some_and(|it| {
+            self.is_flapping(node, &self.shards.sets[&it.set].spec, self.cluster_time)
+        })
+    }
+
+    /// Whether a host has lost several sessions in a row, in however short a time.
+    pub(crate) fn is_unsteady(&self, node: &NodeName) -> bool {
+        let losses = self.shards.losses.get(node);
+        losses.is_some_and(|it| it.count >= LOSSES_MIN && !it.is_over(self.cluster_time))
     }
 
     /// When hosts begin and cease to count as flapping for a set.

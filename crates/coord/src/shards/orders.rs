@@ -235,10 +235,10 @@ impl State {
         if host.is_drained {
             return Err(cannot(name, Message::HostDrained { node: to.clone() }));
         }
-        if host.away_since.is_some() {
+        let spec = &self.shards.sets[&shard.set].spec;
+        if host.away_since.is_some() || self.is_flapping(to, spec, self.cluster_time) {
             return Err(cannot(name, Message::HostAway { node: to.clone() }));
         }
-        let spec = &self.shards.sets[&shard.set].spec;
         if let Some(label) = &spec.spread {
             let value = |node: &NodeName| self.shards.hosts.get(node)?.labels.get(label);
             let mut others = shard.replicas.iter().filter(|it| it.node != *from);

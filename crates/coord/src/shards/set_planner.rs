@@ -146,7 +146,8 @@ fn hand_over(draft: &mut Draft<ShardAction>, state: &State, id: GroupId) {
     let mut heirs: Vec<_> = shard.wanted().collect();
     heirs.sort_by_key(|node| {
         let load = draft.state.node(node).map(|it| it.load);
-        load.map(|it| it.weight + it.incoming_weight)
+        let is_ailing = state.is_unsteady(node) || state.fails_health(node);
+        (is_ailing, load.map(|it| it.weight + it.incoming_weight))
     });
     for heir in heirs {
         if propose(draft, state, id, SetStep::HandOver(heir.clone())) {

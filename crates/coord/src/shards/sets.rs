@@ -54,6 +54,8 @@ pub struct Membership {
     pub starts: Vec<(FencingToken, DataPosition)>,
     /// When its last split or merge was ordered, or a copy last made progress.
     pub(super) progressed_at: ClusterTime,
+    /// How often its leader was told to give slots away since that order.
+    pub(super) gives: u8,
     /// When its leader last confirmed a change of members.
     pub(super) confirmed: Revision,
     /// The winner of the last poll, until its node stands again in another session.
@@ -210,6 +212,7 @@ impl State {
             change: None,
             starts: Vec::new(),
             progressed_at: self.cluster_time,
+            gives: 0,
             confirmed: Revision::ZERO,
             last_winner: None,
             standing: BTreeMap::new(),

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use quorate_coord::{Command, Decision, NameCommand, Operation, State, StepPhase};
 use quorate_types::{
-    NodeAdmission, NodeName, OperationOrder, ShardOrder, StepCondition, StepPlace, StepResult,
+    ElectionPolicy, NodeAdmission, NodeName, OperationOrder, ShardOrder, StepCondition, StepPlace,
+    StepResult,
 };
 
 use crate::checkers::best_contender_leads::surely_eligible;
@@ -113,7 +114,7 @@ fn blocked_step(state: &State, operation: &Operation) -> Option<u32> {
     blocked.map(|(at, _)| at)
 }
 
-/// Whether one of the node's groups may have too few other contenders.
+/// Whether one of the node's groups may have too few other contenders, or answers to a poll.
 fn may_be_needed(state: &State, node: &NodeName) -> bool {
     let Some(session) = state.node(node).and_then(|node| node.session) else {
         return false;
@@ -126,6 +127,7 @@ fn may_be_needed(state: &State, node: &NodeName) -> bool {
         let able = others.filter_map(|other| surely_eligible(state, group, *other));
         // A shard has up to three replicas here, and keeps a majority.
         able.count() < 1 + usize::from(state.shard(&group.key.name).is_some())
+            || group.spec.policy != ElectionPolicy::Priority
     })
 }
 

@@ -536,3 +536,111 @@ fn health_that_arrives_late_does_not_replace_newer_health() {
     store.offer_health(2, NodeHealth::Passing, 4);
     assert_eq!(store.world.state.outage_of(&node(NODES[2])), None);
 }
+
+#[test]
+fn contender_that_was_forgotten_can_still_be_excluded() {
+    let mut store = Store::new();
+    let on_leader = step(
+        StepPlace::Leader(group("a")),
+        "expand",
+        StepCondition::Nothing,
+    );
+    let number = store.start(plan(vec![vec![on_leader]]));
+    store.world.expire(&store.agents[2..]);
+    store.command(OperationCommand::Forget(node("n3"))).unwrap();
+    store
+        .command(OperationCommand::Exclude(number, node("n3")))
+        .unwrap();
+}
+
+#[test]
+fn leader_keeps_a_group_whose_poll_would_lack_an_answer() {
+    use quorate_types::{ElectionPolicy, GroupSpec};
+    for (answers_min, is_taken) in [(None, false), (Some(3), false), (Some(2), true)] {
+        let mut store = Store::new();
+        let policy = ElectionPolicy::Freshest { answers_min };
+        store.world.create("f", GroupSpec { policy, ..plain() });
+        for (at, session) in store.nodes.clone().into_iter().enumerate() {
+            store.world.contend_at(session, "f", i32::from(at == 0));
+        }
+        for session in store.nodes.clone() {
+            let position = Position(0);
+            let _ = (store.world).report(session, "f", Report::Polled { position });
+        }
+        store.world.check("f", Phase::Active, Some(store.nodes[0]));
+        store.offer_health(2, NodeHealth::Failing("down".into()), 1);
+        store.start(plan(vec![vec![restart("n1")]]));
+        let admission = store.admission("n1");
+        assert_eq!(admission == NodeAdmission::Draining, is_taken);
+    }
+}
+
+#[test]
+fn compaction_and_restart_in_one_plan_leave_a_contender() {
+    let mut store = Store::new();
+    store.world.expire(&store.nodes[2..]);
+    let on = |name, after| step(StepPlace::Node(node(name)), "restart", after);
+    let mut both = plan(vec![vec![
+        on("n2", StepCondition::Follows(group("a"))),
+        on("n1", StepCondition::Nothing),
+    ]]);
+    both.limits.at_once = 2;
+    let number = store.start(both);
+    assert_eq!(store.order().1.step, 0);
+    assert!(store.waits(number, 1).contains("no other contender"));
+}
+
+#[test]
+fn node_stays_drained_while_its_handover_leaves_a_follower_unhealthy() {
+    let mut store = Store::new();
+    let number = store.roll();
+    store.offer_health(2, NodeHealth::Failing("syncs".into()), 1);
+    store.hand_over();
+    assert_eq!(store.admission("n1"), NodeAdmission::Draining);
+    assert!(store.waits(number, 0).contains("health command fails"));
+    store.offer_health(2, NodeHealth::Passing, 2);
+    assert_eq!(store.order().1.step, 0);
+}
+
+#[test]
+fn handovers_that_never_lead_to_an_order_are_no_progress() {
+    let mut store = Store::new();
+    let number = store.start(plan(vec![vec![restart("n1")]]));
+    for round in 1..=11 {
+        for at in [1, 2] {
+            store.offer_health(at, NodeHealth::Failing("syncs".into()), 2 * round);
+        }
+        store.hand_over();
+        let (group, to, mode) = (group("a"), Some(node("n1")), TransferMode::Handover);
+        done(&store.world.apply(Command::Transfer { group, to, mode }));
+        store.hand_over();
+        store.world.advance(60_000);
+        for at in [1, 2] {
+            store.offer_health(at, NodeHealth::Passing, 2 * round + 1);
+        }
+    }
+    assert!(store.paused(number).unwrap().contains("no progress"));
+}
+
+#[test]
+fn unhealthy_node_gets_no_leadership_until_it_recovers() {
+    let mut store = Store::new();
+    store.offer_health(1, NodeHealth::Failing("down".into()), 1);
+    let spec = quorate_types::ContenderSpec {
+        priority: 9,
+        ..Default::default()
+    };
+    let (session, groups) = (store.nodes[1], vec![(group("a"), spec)]);
+    done(&store.world.apply(Command::Contend { session, groups }));
+    store.start(plan(vec![vec![restart("n1")]]));
+    for _ in 0..2 {
+        store.hand_over();
+        store.world.advance(60_000);
+    }
+    for name in ["a", "b", "c"] {
+        store.world.check(name, Phase::Active, Some(store.nodes[2]));
+    }
+    store.offer_health(1, NodeHealth::Passing, 2);
+    store.hand_over();
+    store.world.check("a", Phase::Active, Some(store.nodes[1]));
+}

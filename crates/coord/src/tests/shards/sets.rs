@@ -887,7 +887,7 @@ fn split_whose_half_nobody_could_lead_is_refused_or_waits() {
     stores.run(8);
     stores.gives = false;
     stores.run(8);
-    assert_ne!(stores.leader(UPPER), stores.leader(LOWER));
+    assert_eq!(stores.world.group(UPPER).phase, Phase::Active);
 }
 
 #[test]
@@ -919,4 +919,25 @@ fn node_that_keeps_crashing_is_short_of_a_replica_and_is_replaced() {
     let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
     assert!(set.member_on(&node("d")).is_some() && set.member_on(&node("c")).is_none());
     assert_eq!(short(&stores), 0);
+}
+
+#[test]
+fn split_is_called_off_after_three_tries() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    stores.steer(ShardOrder::Split {
+        shard: group(LOWER),
+    });
+    for _ in 0..3 {
+        stores.run(8);
+        assert!(stores.is_giving(LOWER));
+        let (shard, step) = (group(LOWER), crate::SetStep::Cancel);
+        let cancel = vec![crate::ShardAction::Set { shard, step }];
+        done(
+            &stores
+                .world
+                .apply(Command::Shards(ShardCommand::Planned(cancel))),
+        );
+    }
+    stores.run(8);
+    assert!(!stores.is_giving(LOWER) && stores.world.state.shard(&group(UPPER)).is_none());
 }
