@@ -299,7 +299,8 @@ fn strands<'a>(
                 if !state.could_poll(group, |it| it == node || is_up(it)) {
                     return Some(Obstacle::PollWouldBlock(&group.key.name));
                 }
-            } else if group.pending.is_some() && is_up(node) {
+            } else if (group.pending.is_some() || state.outranking(group).is_some()) && is_up(node)
+            {
                 return Some(Obstacle::PollIsDue(&group.key.name));
             }
         }
