@@ -129,9 +129,11 @@ fn processes(is_wanted: impl Fn(&[&str]) -> bool) -> Vec<Pid> {
         else {
             continue;
         };
-        let Ok(stat) = fs::read_to_string(entry.path().join("stat")) else {
+        let Ok(stat) = fs::read(entry.path().join("stat")) else {
             continue;
         };
+        // The kernel cuts a name after 15 bytes, even within a character.
+        let stat = String::from_utf8_lossy(&stat);
         // `pid (name) state ppid ...`: the name may contain anything, so search for the last
         // parenthesis.
         let Some((_, rest)) = stat.rsplit_once(')') else {
@@ -189,5 +191,23 @@ pub(crate) fn kill_descendants() {
         for child in left {
             let _ = rustix::process::waitpid(Some(child), rustix::process::WaitOptions::empty());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_is_found_although_its_name_is_cut_within_a_character() {
+        let directory = tempfile::tempdir().unwrap();
+        let program = directory.path().join("ääääääää");
+        std::os::unix::fs::symlink("/bin/cat", &program).unwrap();
+        let mut command = Command::new(program);
+        let mut child = command.stdin(std::process::Stdio::piped()).spawn().unwrap();
+        let is_found = children().contains(&pid(child.id()));
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert!(is_found);
     }
 }

@@ -95,7 +95,11 @@ impl Agent {
         };
         let fails = |health: &NodeHealth| matches!(health, NodeHealth::Failing(_));
         // A message that differs each time must not become an entry in the log each time.
-        let is_same = |old: &NodeHealth| *old == health || fails(old) && fails(&health);
+        let still_runs =
+            |it: &NodeHealth| matches!(it, NodeHealth::Failing(why) if why == STILL_RUNS);
+        let is_same = |old: &NodeHealth| {
+            *old == health || fails(old) && fails(&health) && still_runs(old) == still_runs(&health)
+        };
         if offered
             .as_ref()
             .is_some_and(|(old, was)| *old == view && is_same(was))
