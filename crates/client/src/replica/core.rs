@@ -468,3 +468,6 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         })
     }
 }
+
+#[cfg(test)]
+mod tests;
