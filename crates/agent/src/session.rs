@@ -54,7 +54,7 @@ pub(crate) struct Agent {
     offered: Mutex<Option<(AgentView, NodeHealth)>>,
 }
 
-/// Has the health looked at again, unless its step reaches the end.
+/// Triggers a new health check if a step is dropped before it finishes.
 struct Interruption<'a>(&'a Notify);
 
 impl Drop for Interruption<'_> {
@@ -94,9 +94,9 @@ impl Agent {
             commands: config.commands.keys().cloned().collect(),
         };
         let fails = |health: &NodeHealth| matches!(health, NodeHealth::Failing(_));
-        // A message that differs each time must not become an entry in the log each time.
         let still_runs =
             |it: &NodeHealth| matches!(it, NodeHealth::Failing(why) if why == STILL_RUNS);
+        // A message that differs each time must not become an entry in the log each time.
         let is_same = |old: &NodeHealth| {
             *old == health || fails(old) && fails(&health) && still_runs(old) == still_runs(&health)
         };

@@ -1,4 +1,4 @@
-//! Modes, rate limits, and what keeps a cluster's leaders and sessions in office.
+//! Overload modes, rate limits, and that leaders and sessions survive an overload.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};

@@ -43,8 +43,8 @@ pub struct StepRecord {
     pub(super) old_session: Option<SessionId>,
     /// Its node was cordoned before the step drained it.
     pub(super) was_cordoned: bool,
-    /// Its node has handed over and was given back without an order, so beginning again is no
-    /// progress.
+    /// The step drained its node, then released it without running a command. Starting the step
+    /// again does not count as progress.
     pub(super) was_put_off: bool,
 }
 

@@ -77,7 +77,7 @@ impl State {
         })
     }
 
-    /// Whether a host has lost several sessions in a row, in however short a time.
+    /// Whether a host has lost several sessions in a row, even if that began only a moment ago.
     pub(crate) fn is_unsteady(&self, node: &NodeName) -> bool {
         let losses = self.shards.losses.get(node);
         losses.is_some_and(|it| it.count >= LOSSES_MIN && !it.is_over(self.cluster_time))

@@ -21,7 +21,7 @@ pub(crate) struct Turn {
     wake: Arc<Notify>,
     /// Whether the stream has had the one piece that needs no turn.
     is_behind: bool,
-    /// The task that waits for the seat and holds it, and whether it has got it.
+    /// The task that acquires and holds this stream's seat, and a flag set once it has the seat.
     asked: Option<(AbortOnDropHandle<()>, Arc<AtomicBool>)>,
 }
 
