@@ -9,6 +9,9 @@ use std::{fs, io};
 
 use rustix::process::{Pid, Signal};
 
+/// The place of the number of threads in `/proc/PID/stat`, counted from the state.
+const THREADS_FIELD: usize = 17;
+
 /// Why a process could not be started or supervised.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
@@ -139,8 +142,8 @@ fn processes(is_wanted: impl Fn(&[&str]) -> bool) -> Vec<Pid> {
         let Some((_, rest)) = stat.rsplit_once(')') else {
             continue;
         };
-        let fields: Vec<_> = rest.split_whitespace().take(4).collect();
-        if fields.len() == 4 && is_wanted(&fields) {
+        let fields: Vec<_> = rest.split_whitespace().collect();
+        if fields.len() > THREADS_FIELD && is_wanted(&fields) {
             found.push(pid(id));
         }
     }
@@ -156,7 +159,8 @@ fn children() -> Vec<Pid> {
 /// `timeout` or a shell with job control starts. A daemon leaves it by `setsid`.
 pub(crate) fn session_members(leader: u32) -> Vec<Pid> {
     let leader = leader.to_string();
-    processes(|fields| fields[0] != "Z" && fields[3] == leader)
+    // A process whose main thread has ended looks like a zombie.
+    processes(|fields| (fields[0] != "Z" || fields[THREADS_FIELD] != "1") && fields[3] == leader)
 }
 
 pub(crate) fn has_variable(process: Pid, variable: &str) -> bool {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use quorate_client::api::{AgentView, ApiErrorKind};
 use quorate_client::{
     Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, Session, SessionOptions,
-    StepOutcome, Time,
+    StepOutcome,
 };
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{sleep, timeout};
@@ -48,7 +48,7 @@ pub(crate) struct Agent {
     running: Arc<()>,
     /// Notified when a step's order was taken away.
     interrupted: Notify,
-    session: Session,
+    pub(crate) session: Session,
     config: watch::Receiver<Arc<Config>>,
     /// What the servers surely know. The lock keeps an older result from overtaking a newer one.
     offered: Mutex<Option<(AgentView, NodeHealth)>>,
@@ -66,12 +66,6 @@ impl Drop for Interruption<'_> {
 impl Agent {
     pub(crate) fn ttl(&self) -> Duration {
         self.session.ttl()
-    }
-
-    /// When a command has to be asked to stop, and killed, unless the session is confirmed again.
-    pub(crate) fn deadlines(&self) -> Option<(Time, Time)> {
-        let until = self.session.valid_until()?;
-        Some((until - self.ttl() / 5, until - self.ttl() / 20))
     }
 
     /// Runs the health command, and tells the servers what has changed. Returns the lowest token of

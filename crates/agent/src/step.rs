@@ -10,7 +10,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_client::api::AgentOrder;
-use quorate_client::{FencingToken, StepOutcome, StepProgress, StepReport, Time, boot_time};
+use quorate_client::{
+    FencingToken, Session, StepOutcome, StepProgress, StepReport, Time, boot_time,
+};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::{interval, sleep, timeout};
 
@@ -33,16 +35,37 @@ const LEASE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Stops a command when its order is taken away, but not when the agent exits.
 struct Supervised<'a> {
-    line: Line,
+    /// `None` once the command has ended.
+    line: Option<Line>,
     agent: &'a Agent,
 }
 
 impl Drop for Supervised<'_> {
     fn drop(&mut self) {
-        if !self.agent.is_exiting.load(Ordering::SeqCst) {
-            self.line.stop();
-        }
+        let is_exiting = self.agent.is_exiting.load(Ordering::SeqCst);
+        let Some(mut line) = self.line.take().filter(|_| !is_exiting) else {
+            return;
+        };
+        line.stop();
+        // Without further deadlines, the supervisor would kill it before its time to stop is up.
+        let session = self.agent.session.clone();
+        tokio::spawn(timeout(STOP_TIMEOUT, async move {
+            while let Some((term_at, kill_at)) = deadlines(&session) {
+                line.extend(term_at, kill_at);
+                sleep(lease_interval(&session)).await;
+            }
+        }));
     }
+}
+
+fn lease_interval(session: &Session) -> Duration {
+    LEASE_INTERVAL.min(session.ttl() / 20)
+}
+
+/// When a command gets SIGTERM and SIGKILL, unless the session is confirmed again.
+fn deadlines(session: &Session) -> Option<(Time, Time)> {
+    let until = session.valid_until()?;
+    Some((until - session.ttl() / 5, until - session.ttl() / 20))
 }
 
 struct Step<'a> {
@@ -101,7 +124,10 @@ impl Step<'_> {
         };
         // An earlier command may still be stopping, and has yet to write the journal.
         drop(self.lock().await?);
+        self.timeout_at = boot_time() + recipe.timeout();
         if words.is_empty() {
+            // Only a step with an entry has its log pruned.
+            self.record(Fate::Succeeded);
             // There is no `undo` to run, but the aborted command may have left the node down.
             return self.await_check().await;
         }
@@ -132,13 +158,19 @@ impl Step<'_> {
             .inspect_err(|_| self.forget_success())
     }
 
-    /// An operator may roll the node back before a retry, so then only `done` can tell.
+    /// An operator may roll the node back before a retry, so the success must not count again.
     fn forget_success(&self) {
+        // Below feature level 3 a retry looks like an interruption, and only `done` could go on.
+        let is_stuck = self.order.first_token == FencingToken::ZERO && self.recipe.done.is_empty();
+        self.record(if is_stuck {
+            Fate::Failed
+        } else {
+            Fate::Unknown
+        });
+    }
+
+    fn record(&self, fate: Fate) {
         let order = &self.order.order;
-        let fate = match self.recipe.done.is_empty() {
-            true => Fate::Failed,
-            false => Fate::Unknown,
-        };
         let token = order.token;
         if let Err(error) = (Entry { token, fate }).write(&self.agent.journal.path_of(order)) {
             log(&format!("note: write the journal: {error}"));
@@ -155,6 +187,10 @@ impl Step<'_> {
         let is_interrupted = self.order.is_interrupted || first == FencingToken::ZERO;
         match fate {
             Some(Fate::Succeeded) if is_interrupted => Ok(true),
+            // The servers may not have heard of the failure, which counts against `--tries`.
+            Some(Fate::Failed) if self.order.is_interrupted => Err(StepOutcome::Failed(
+                "it failed, and then its agent was lost".into(),
+            )),
             Some(Fate::Failed) => Ok(false),
             // Earlier orders on this node did not start. Only those on another leader may have.
             None if first != FencingToken::ZERO && first != order.token => Ok(false),
@@ -280,18 +316,14 @@ impl Step<'_> {
         })
     }
 
-    fn lease_interval(&self) -> Duration {
-        LEASE_INTERVAL.min(self.agent.ttl() / 20)
-    }
-
     /// Waits until the session is confirmed. If it ends instead, this future is dropped.
     async fn await_lease(&self) -> (Time, Time) {
         loop {
-            match self.agent.deadlines() {
+            match deadlines(&self.agent.session) {
                 Some(deadlines) if deadlines.0 > boot_time() + self.agent.ttl() / 5 => {
                     return deadlines;
                 }
-                _ => sleep(self.lease_interval()).await,
+                _ => sleep(lease_interval(&self.agent.session)).await,
             }
         }
     }
@@ -320,20 +352,23 @@ impl Step<'_> {
             .process_group(0)
             .spawn()?;
         let mut supervised = Supervised {
-            line: Line::new(line, Time(job.term_at)),
+            line: Some(Line::new(line, Time(job.term_at))),
             agent: self.agent,
         };
-        let mut ticks = interval(self.lease_interval());
+        let mut ticks = interval(lease_interval(&self.agent.session));
         let mut said = None;
         loop {
             tokio::select! {
                 answer = answers.next_line() => {
+                    supervised.line = None;
                     return Ok(answer.ok().flatten().and_then(|it| serde_json::from_str(&it).ok()));
                 }
                 _ = ticks.tick() => {}
             }
-            if let Some((term_at, kill_at)) = self.agent.deadlines() {
-                supervised.line.extend(term_at, kill_at);
+            if let Some((term_at, kill_at)) = deadlines(&self.agent.session)
+                && let Some(line) = &mut supervised.line
+            {
+                line.extend(term_at, kill_at);
             }
             let line = job
                 .entry

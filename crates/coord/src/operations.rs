@@ -11,6 +11,7 @@ pub(crate) mod command;
 mod explain;
 mod handover;
 mod level2;
+mod liveness;
 mod orders;
 pub(crate) mod progress;
 mod reports;

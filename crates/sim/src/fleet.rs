@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, VecDeque};
 use fastrand::Rng;
 use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, Outcome, PlanInput, RequestKey, State};
 use quorate_types::{
-    ClusterTime, ContractVersion, GroupName, GroupSpec, OperationNumber, Principal, SessionKey,
-    Term, TraceId, WallTime,
+    ClusterTime, ContractVersion, ElectionPolicy, GroupName, GroupSpec, OperationNumber, Principal,
+    SessionId, SessionKey, Term, TraceId, WallTime,
 };
 
 use self::host::Host;
@@ -26,9 +26,11 @@ const TTL_MS: u64 = 1_000;
 const FAULTY_MS: u64 = 60_000;
 /// How long operations may take to end after the faults. The operator acts only on paused ones.
 const CALM_MS: u64 = 600_000;
+/// The longest handover that hosts which answer can cause.
+const LEADERLESS_MS_MAX: u64 = 1_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 8] = [
+pub const EXPECTED: [&str; 10] = [
     "services stopped by steps",
     "services stopped beside a failed one",
     "services stopped by an undo",
@@ -37,6 +39,8 @@ pub const EXPECTED: [&str; 8] = [
     "steps confirmed",
     "pauses without progress",
     "nodes excluded",
+    "sessions of crashing services",
+    "polls beside a stopped contender",
 ];
 
 struct World {
@@ -45,17 +49,25 @@ struct World {
     state: State,
     /// When each session's last keep-alive arrived.
     heard_ms: BTreeMap<SessionKey, u64>,
+    /// The keep-alive before that one, if any. The servers trust only this.
+    alive_ms: BTreeMap<SessionId, ClusterTime>,
     /// Plans on their way to the log, with the time of their arrival.
     plans: VecDeque<(u64, Vec<Command>)>,
     hosts: Vec<Host>,
     /// How the servers can learn of a service's failure. At least one is true.
     has_sessions: bool,
     has_health: bool,
+    /// Sessions belong to sidecars, which outlive their services but then cannot answer polls.
+    /// Only steps stop services in such a run, so every group must keep a leader.
+    has_sidecars: bool,
+    /// When the freshest group last had a leader.
+    led_ms: u64,
     ordered: BTreeMap<OperationNumber, Ordered>,
     counts: Counts,
     traces: bool,
 }
 
+/// The second one has the freshest policy.
 fn groups() -> [GroupName; 2] {
     ["a", "b"].map(|name| GroupName::new(name).expect("a valid name"))
 }
@@ -77,10 +89,13 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         hosts: (0..random.usize(3..=6)).map(Host::new).collect(),
         has_sessions: signs & 1 != 0,
         has_health: signs & 2 != 0,
+        has_sidecars: signs == 3 && random.bool(),
+        led_ms: 0,
         random,
         now_ms: 0,
         state: State::new(),
         heard_ms: BTreeMap::new(),
+        alive_ms: BTreeMap::new(),
         plans: VecDeque::new(),
         ordered: BTreeMap::new(),
         counts: Counts::new(),
@@ -98,7 +113,11 @@ impl World {
             minimum_tenure_ms: 200,
             ..GroupSpec::default()
         };
-        let groups = groups().map(|name| (name, spec.clone())).to_vec();
+        let mut groups = groups().map(|name| (name, spec.clone())).to_vec();
+        let answers_min = self.random.u32(1..=self.hosts.len() as u32);
+        groups[1].1.policy = ElectionPolicy::Freshest {
+            answers_min: (answers_min > 1).then_some(answers_min),
+        };
         for command in [
             Command::RaiseFeatureLevel { level },
             Command::CreateGroups { groups },
@@ -112,6 +131,7 @@ impl World {
                 self.tick_host(at)?;
             }
             self.tick_operator()?;
+            self.check_leader()?;
             if self.is_calm() && self.ordered.is_empty() {
                 return self.check_admissions();
             }
@@ -122,6 +142,17 @@ impl World {
             .filter(|(_, it)| !it.is_over)
             .collect();
         broken("operations_end", format!("not over: {left:?}"))
+    }
+
+    fn check_leader(&mut self) -> Verdict {
+        let group = self.state.group(&groups()[1]).expect("it was created");
+        if !self.has_sidecars || group.holder().is_some() {
+            self.led_ms = self.now_ms;
+        } else if self.now_ms > self.led_ms + LEADERLESS_MS_MAX {
+            let what = format!("no leader since {} ms", self.led_ms);
+            return broken("steps_leave_a_leader", what);
+        }
+        Ok(())
     }
 
     fn is_calm(&self) -> bool {
@@ -164,13 +195,9 @@ impl World {
         };
         self.apply(command).expect("the leader's own command");
         if self.plans.is_empty() {
-            let heard = self
-                .heard_ms
-                .iter()
-                .map(|(key, at)| (key.id, ClusterTime(*at)));
             let plan = self.state.plan(&PlanInput {
                 wall: WallTime(now_ms),
-                heard: heard.collect(),
+                heard: self.alive_ms.clone(),
             });
             let delay_ms = if self.strikes(8) {
                 self.random.u64(..3 * TTL_MS)

@@ -303,6 +303,9 @@ fn quantity(quantity: Quantity) -> &'static str {
         // Level 2 never makes these.
         Quantity::Canaries
         | Quantity::RateLimits
+        | Quantity::Stages
+        | Quantity::TitleSize
+        | Quantity::StageNameSize
         | Quantity::StepDelay
         | Quantity::WaitMax
         | Quantity::WindowDays

@@ -477,4 +477,7 @@ pub enum Quantity {
     WindowOpening,
     WindowLength,
     RateLimits,
+    Stages,
+    TitleSize,
+    StageNameSize,
 }

@@ -34,7 +34,9 @@ impl AgentArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = read_config(&self.config)?;
         if self.check_config {
-            return self.check(context, &config);
+            self.check_programs(&config)?;
+            let path = self.config.display();
+            return context.say(&format!("`{path}` is valid, for node {}", config.node));
         }
         let mut stops = StopSignals::listen()?;
         let mut hangups = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
@@ -64,15 +66,16 @@ impl AgentArgs {
     fn reload(&self, current: &watch::Sender<Arc<Config>>) -> anyhow::Result<()> {
         let next = read_config(&self.config)?;
         current.borrow().check_reload(&next)?;
+        self.check_programs(&next)?;
         current.send_replace(Arc::new(next));
         Ok(())
     }
 
-    fn check(&self, context: &Context, config: &Config) -> anyhow::Result<u8> {
+    fn check_programs(&self, config: &Config) -> anyhow::Result<()> {
         let path = self.config.display();
         let missing: BTreeSet<_> = config.programs().filter(|it| !is_program(it)).collect();
         if missing.is_empty() {
-            return context.say(&format!("`{path}` is valid, for node {}", config.node));
+            return Ok(());
         }
         let failure = Failure::usage(format!("`{path}`: cannot run {missing:?}"));
         let hint = "write each command as separate words, the first of them a program";

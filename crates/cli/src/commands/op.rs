@@ -7,7 +7,7 @@ mod show;
 mod start;
 mod watch;
 
-use quorate_client::api::OperationDetail;
+use quorate_client::api::{OperationDetail, StepDetail, StepStatus};
 use quorate_client::{Client, OperationNumber, OperationOrder, OperationStep, StepPlace};
 
 use crate::context::{Context, node_name};
@@ -106,16 +106,7 @@ impl OpArgs {
             Verb::Retry { number } => steer(number, OperationOrder::Retry).await,
             Verb::Skip { number, step } => skip(context, OperationNumber(*number), *step).await,
             Verb::Abort { number } => steer(number, OperationOrder::Abort).await,
-            Verb::Cancel { number } => {
-                let done = context
-                    .client()?
-                    .cancel_operation(OperationNumber(*number))
-                    .await?;
-                context.done(
-                    &done,
-                    &format!("operation {number} is cancelled; nothing is undone"),
-                )
-            }
+            Verb::Cancel { number } => cancel(context, OperationNumber(*number)).await,
             Verb::Exclude { number, node } => {
                 let (number, node) = (OperationNumber(*number), node_name(node)?);
                 let done = context.client()?.exclude_node(number, &node).await?;
@@ -153,14 +144,33 @@ async fn steer(
     number: OperationNumber,
     order: OperationOrder,
 ) -> anyhow::Result<u8> {
-    let done = context.client()?.steer_operation(number, order).await?;
+    let client = context.client()?;
+    let done = client.steer_operation(number, order).await?;
+    let is_paused = async || (find(&client, number).await).is_ok_and(|it| it.view.paused.is_some());
     let said = match order {
         OperationOrder::Pause => format!("operation {number} begins no more steps"),
+        OperationOrder::Retry if is_paused().await => {
+            format!("operation {number} is still paused; see `quorate op show {number}`")
+        }
         OperationOrder::Resume | OperationOrder::Retry => format!("operation {number} goes on"),
         OperationOrder::Skip(step) => format!("operation {number} leaves out step {step}"),
         OperationOrder::Abort => format!("operation {number} undoes what was done"),
     };
     context.done(&done, &said)
+}
+
+async fn cancel(context: &Context, number: OperationNumber) -> anyhow::Result<u8> {
+    let client = context.client()?;
+    let done = client.cancel_operation(number).await?;
+    let is_under_way =
+        |it: &StepDetail| matches!(it.view.status, StepStatus::Running | StepStatus::Returning);
+    if (find(&client, number).await).is_ok_and(|it| it.each.iter().any(is_under_way)) {
+        eprintln!("note: it waits for the steps that are under way; cancel again to stop them");
+    }
+    context.done(
+        &done,
+        &format!("operation {number} is cancelled; nothing is undone"),
+    )
 }
 
 async fn skip(context: &Context, number: OperationNumber, step: u32) -> anyhow::Result<u8> {

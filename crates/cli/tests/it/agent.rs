@@ -99,6 +99,30 @@ fn a_retry_runs_the_command_again_although_the_node_is_well_after_a_rollback() {
 }
 
 #[test]
+fn a_command_does_not_run_again_unasked_if_its_agent_dies_before_the_report() {
+    // The health command runs between a step and its report.
+    let health = "[health]\ninterval = '1h'\ntimeout = '1m'\n\
+        run = ['sh', '-c', 'if rm hold; then echo $$ > held; sleep 5; fi; true']";
+    let more = format!("check = ['false']\ntimeout = '2s'\n{health}");
+    let mut host = Host::start("echo >> ran; touch hold", &more);
+    host.await_id("held");
+    host.agent.kill();
+    host.agent = spawn(&host.cluster);
+    assert!(host.watch().out.contains("may or may not"));
+    assert_eq!(host.lines("ran").len(), 1);
+}
+
+#[test]
+fn an_aborted_command_may_take_longer_than_its_agents_ttl_to_stop() {
+    let script = "trap 'sleep 4; echo > tidy; exit 1' TERM; echo $$ > worker; sleep 60 & wait";
+    let host = Host::start(script, "");
+    host.await_id("worker");
+    host.cluster.run(&["op", "abort", "1"]).ok();
+    assert!(host.watch().out.contains("is undone"));
+    assert!(host.path("tidy").exists());
+}
+
+#[test]
 fn an_abort_waits_for_the_check_of_a_command_without_undo() {
     let check = "check = ['sh', '-c', 'echo $$ > checks-$QUORATE_UNDO; test -e well']";
     let host = Host::start("", check);
@@ -295,12 +319,13 @@ fn a_reload_takes_a_valid_file_and_keeps_the_old_one_otherwise() {
     };
     reload("node = 'n2'\ncommands = {}\n");
     reload(
-        "node = 'n1'\nhealth.run = ['sh', '-c', 'echo refused; false']\ncommands.tidy.run = ['no-such-program']\n",
+        "node = 'n1'\nhealth.run = ['sh', '-c', 'echo refused; false']\ncommands.tidy.run = ['true']\n",
     );
     eventually("the new file is in force", || {
         let agents = host.cluster.run(&["op", "agents"]).out;
         (agents.contains("tidy") && agents.contains("fails: refused")).then_some(())
     });
+    reload("node = 'n1'\ncommands.other.run = ['no-such-program']\n");
     let path = host.path("agent.toml");
     let check = [
         "agent",
@@ -309,4 +334,5 @@ fn a_reload_takes_a_valid_file_and_keeps_the_old_one_otherwise() {
         path.to_str().unwrap(),
     ];
     host.cluster.run(&check).fails(2, "no-such-program");
+    assert!(host.cluster.run(&["op", "agents"]).ok().contains("tidy"));
 }

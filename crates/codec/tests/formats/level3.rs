@@ -133,7 +133,7 @@ pub(crate) fn commands() -> Vec<Command> {
             user: Principal::new("batch").unwrap(),
             per_second: 50,
         }),
-        operation_action(OperationActionKind::Heard(5, session.id)),
+        operation_action(OperationActionKind::Heard(session.id, ClusterTime(5))),
         operation_action(OperationActionKind::PauseAfterCanary),
         operation_action(OperationActionKind::PauseStalled),
     ]

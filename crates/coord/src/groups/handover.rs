@@ -269,7 +269,9 @@ impl State {
             return false;
         };
         if self.needs_poll_after_release(group) {
-            self.poll_memory_mut(id).heir = Some(heir.node.clone());
+            let released_by = (group.holder_last.as_ref()).and_then(|it| self.node(it)?.session);
+            let memory = self.poll_memory_mut(id);
+            (memory.heir, memory.released_by) = (Some(heir.node.clone()), released_by);
             return false;
         }
         let is_ready = heir

@@ -235,12 +235,7 @@ impl State {
             }
         }
         if admission == NodeAdmission::Open && before != admission {
-            cx.dirty.extend(
-                seat.contending
-                    .iter()
-                    .filter(|id| self.groups.derived.wanting.contains(*id)),
-            );
-            self.groups.balance.trigger();
+            self.reconsider_node(cx, name);
         }
         Self::done()
     }

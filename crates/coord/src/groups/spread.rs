@@ -6,7 +6,7 @@
 //! starts new handovers only while fewer than [`SPREAD_DRAINS_MAX`] are under way; a leader whose
 //! nodes manage more orders them by `Rebalance`.
 
-use quorate_types::{ClusterTime, NodeAdmission, Phase, SessionId};
+use quorate_types::{ClusterTime, NodeAdmission, NodeName, Phase, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
@@ -216,9 +216,14 @@ impl State {
     }
 
     /// Looks whether a node that has recovered outranks holders, or leads too little.
-    pub(crate) fn reconsider_node(&mut self, cx: &mut Context<'_>, session: SessionId) {
-        let contended = self.groups_contended(session).map(|it| it.id);
-        (cx.dirty).extend(contended.filter(|id| self.groups.derived.wanting.contains(*id)));
+    pub(crate) fn reconsider_node(&mut self, cx: &mut Context<'_>, node: &NodeName) {
+        let Some(session) = self.node(node).and_then(|it| it.session) else {
+            return;
+        };
+        let derived = &self.groups.derived;
+        let contended =
+            (derived.seats.get(&session).into_iter()).flat_map(|it| it.contending.iter());
+        (cx.dirty).extend(contended.filter(|id| derived.wanting.contains(*id)));
         self.rebalance_leaders();
     }
 

@@ -6,7 +6,9 @@
 use std::sync::Arc;
 
 use quorate_text::Message;
-use quorate_types::{FencingToken, OperationNumber, SessionId, StepPlace, TransferMode};
+use quorate_types::{
+    ClusterTime, FencingToken, OperationNumber, SessionId, StepPlace, TransferMode,
+};
 use serde::{Deserialize, Serialize};
 
 use super::budget::{DisruptionBudget, Gate};
@@ -43,9 +45,9 @@ pub enum OperationActionKind {
     Pause,
     /// Ends the operation, whose steps are all over.
     End,
-    /// The leader has heard this session of a step's node since the step was reported: its process
-    /// is alive. Like a session's expiry, only the leader can know this.
-    Heard(u32, SessionId),
+    /// A service's process was alive at this time, as its session's keep-alives show. Like a
+    /// session's expiry, only the leader can know this. It holds for all operations.
+    Heard(SessionId, ClusterTime),
     /// Pauses the operation, whose first steps are done.
     PauseAfterCanary,
     /// Pauses the operation, whose deadline for progress has passed.
@@ -152,13 +154,11 @@ impl State {
             Kind::Order(at) => {
                 is(at, StepPhase::Clearing) && self.order_step(cx, number, at as usize)
             }
-            Kind::Heard(at, session) => {
-                let is_taken = is(at, StepPhase::Returning)
-                    && operation.steps[at as usize].record.old_session == Some(session);
-                if is_taken {
-                    self.step_mut(number, at as usize).record.old_session = None;
-                }
-                is_taken
+            Kind::Heard(session, at) => {
+                // No progress: a service that keeps crashing must not renew the deadline.
+                let is_taken = self.note_heard(session, at);
+                cx.changed |= is_taken;
+                return is_taken;
             }
             Kind::Finish(at) => {
                 is(at, StepPhase::Returning) && self.finish_step(cx, number, at as usize)
@@ -264,7 +264,7 @@ impl State {
         // The next action of the same plan must see that this node cannot lead.
         self.update_bars(cx);
         if self.has_handed_over(&planned.after, &node) {
-            self.give_order(number, at);
+            self.give_order(cx, number, at);
         }
         true
     }
@@ -295,7 +295,7 @@ impl State {
         }
         let mut budget = DisruptionBudget::new(self, number, Gate::Order);
         if operation.paused.is_none() && budget.admit(planned).ok() == Some(node) {
-            self.give_order(number, at);
+            self.give_order(cx, number, at);
             return true;
         }
         // Followers are often unhealthy for a while after a handover. Taking it back would cause
@@ -315,13 +315,14 @@ impl State {
     }
 
     /// Orders a step that the budget has just admitted.
-    fn give_order(&mut self, number: OperationNumber, at: usize) {
+    fn give_order(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) {
         let operation = &self.operations.operations[&number];
         let node = operation.steps[at].node.as_ref().expect("it has begun");
         let agent = self.trusted_agent(node).expect("it was admitted").session;
         let (planned, undoes) = (operation.planned_at(at), operation.undoes);
         let is_on_node = matches!(planned.on, StepPlace::Node(_));
         let session = self.session_of(node);
+        self.reconsider_polls(cx, node);
         let token = FencingToken(self.revision_next().0);
         let mut step = self.step_mut(number, at);
         step.attempt += 1;
@@ -349,7 +350,7 @@ impl State {
         };
         // A step on a leader does not wait for a node that is known to be down: the budget counts
         // it.
-        self.session_in_doubt(step).is_none()
+        !self.awaits_keep_alives(step)
             && (!step.record.is_unsettled || step.node.as_ref().is_none_or(is_up))
     }
 

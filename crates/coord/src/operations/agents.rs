@@ -8,11 +8,13 @@ use quorate_types::{ClusterTime, NodeHealth, NodeName, Principal, SessionId, Ses
 use serde::{Deserialize, Serialize};
 
 use super::WORDS_MAX;
+use super::liveness::Doubt;
 use super::reports::head;
 use crate::access::owners::Name;
 use crate::command::validate;
 use crate::context::Context;
 use crate::reply::{Outcome, Rejection};
+use crate::sessions::Session;
 use crate::state::State;
 
 /// Most agents that are remembered. Beyond that, the one that left first is forgotten.
@@ -42,6 +44,7 @@ pub struct KnownAgent {
     offer_seq: u64,
     /// A session of its node has ended, so the node is down while it has none.
     pub(super) expects_session: bool,
+    pub(super) doubt: Option<Doubt>,
     left_at: Option<ClusterTime>,
 }
 
@@ -132,10 +135,13 @@ impl State {
         if before != Some(&agent)
             || known.is_some_and(|it| it.health != health || it.offer_seq != seq)
         {
-            let has_recovered =
-                self.fails_health(node) && !matches!(health, NodeHealth::Failing(_));
-            if let Some(session) = self.session_of(node).filter(|_| has_recovered) {
-                self.reconsider_node(cx, session);
+            match (
+                self.fails_health(node),
+                matches!(health, NodeHealth::Failing(_)),
+            ) {
+                (true, false) => self.reconsider_node(cx, node),
+                (false, true) => self.reconsider_polls(cx, node),
+                _ => {}
             }
             // A session works on one node.
             self.remove_agent(session.id);
@@ -173,6 +179,7 @@ impl State {
             health,
             offer_seq,
             expects_session: all.get(node).is_some_and(|it| it.expects_session),
+            doubt: all.get(node).and_then(|it| it.doubt),
             left_at: None,
         };
         all.insert(node.clone(), known);
@@ -191,18 +198,15 @@ impl State {
     }
 
     /// A session has ended. It may have been an agent's, a node's, or both.
-    pub(crate) fn note_session_end(
-        &mut self,
-        cx: &mut Context<'_>,
-        session: SessionId,
-        node: Option<&NodeName>,
-    ) {
-        if let Some(node) = self.remove_agent(session) {
+    pub(crate) fn note_session_end(&mut self, cx: &mut Context<'_>, session: &Session) {
+        if let Some(node) = self.remove_agent(session.key.id) {
             self.renew_name(Name::Agent(node));
             self.touch_operations(cx);
         }
+        let node = session.node.as_ref();
         if let Some(node) = node.filter(|it| self.operations.known_agents.contains_key(*it)) {
             Arc::make_mut(&mut self.operations).known_agents[node].expects_session = true;
+            self.note_service_stopped(node, session.ttl_ms);
         }
     }
 
@@ -220,12 +224,13 @@ impl State {
         if !self.operations.known_agents.contains_key(node) {
             return Err(Rejection::UnknownNode { node: node.clone() });
         }
-        if let Some(session) = self.session_of(node).filter(|_| self.fails_health(node)) {
-            self.reconsider_node(cx, session);
+        if self.fails_health(node) {
+            self.reconsider_node(cx, node);
         }
         let store = Arc::make_mut(&mut self.operations);
         if store.agents.contains_key(node) {
-            store.known_agents[node].expects_session = false;
+            let known = &mut store.known_agents[node];
+            (known.expects_session, known.doubt) = (false, None);
         } else {
             store.known_agents.remove(node);
         }

@@ -35,10 +35,6 @@ pub(super) enum Obstacle<'a> {
         needed: usize,
         able: usize,
     },
-    /// The node leads a group whose next poll would lack answers.
-    PollWouldBlock(&'a GroupName),
-    /// A poll is about to need the node's answer.
-    PollIsDue(&'a GroupName),
 }
 
 /// Why a node counts against a budget.
@@ -49,6 +45,8 @@ pub(super) enum Unavailable<'a> {
     /// A step of this operation has failed or was interrupted there.
     Unsettled(OperationNumber),
     Down(Outage<'a>),
+    /// Its service has a session, which may be that of a dead process.
+    Unheard,
 }
 
 /// The moment at which the budget is checked.
@@ -134,7 +132,8 @@ impl<'a> Account<'a> {
                 (Some(by), _) => Unavailable::Busy(*by),
                 _ if operation.progress.excluded.contains(node) => return None,
                 (_, Some(by)) => Unavailable::Unsettled(*by),
-                _ => Unavailable::Down(state.outage_of(node)?),
+                _ => (state.outage_of(node).map(Unavailable::Down))
+                    .or_else(|| state.unheard_session(node).map(|_| Unavailable::Unheard))?,
             };
             Some((node, why))
         });
@@ -288,22 +287,11 @@ fn strands<'a>(
     disrupted: &BTreeSet<&NodeName>,
 ) -> Option<Obstacle<'a>> {
     let session = state.session_of(node);
-    let is_up = |name: &NodeName| !disrupted.contains(name) && !state.fails_health(name);
     // A member that is down may have the only other copy of a write, and a step may wipe it.
     let mut groups = (session.into_iter())
         .flat_map(|it| state.groups_contended(it))
         .chain(state.shards_with_member(node));
     groups.find_map(|group| {
-        if group.is_freshest() && !state.has_replica_set(group.id) && group.holder().is_some() {
-            if group.holder() == session {
-                if !state.could_poll(group, |it| it == node || is_up(it)) {
-                    return Some(Obstacle::PollWouldBlock(&group.key.name));
-                }
-            } else if (group.pending.is_some() || state.outranking(group).is_some()) && is_up(node)
-            {
-                return Some(Obstacle::PollIsDue(&group.key.name));
-            }
-        }
         // Without a handover, the only copy of something may be restarted in place.
         let shard = state.shard(&group.key.name);
         if !needs_others && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
@@ -314,7 +302,9 @@ fn strands<'a>(
             Some(**id) != session
                 && state.admit(group, **id, it).is_ok_and(|other| {
                     let name = &other.spec.name;
-                    is_up(name)
+                    !disrupted.contains(name)
+                        && !state.fails_health(name)
+                        && state.unheard_session(name).is_none()
                         && !state.is_outsider(group.id, name)
                         && !state.is_flapping_in(group.id, name)
                 })
@@ -358,10 +348,16 @@ impl State {
             operation.steps.under_way().any(|(at, step)| {
                 step.node.as_ref() == Some(node)
                     && (matches!(step.phase, StepPhase::Ordered { .. })
-                        || self.session_in_doubt(step).is_some())
+                        || step.phase == StepPhase::Returning && self.has_old_session(node))
                     && may_restart(operation.planned_at(at))
             })
         })
+    }
+
+    /// Whether a step was ordered on a node, and the node was not seen back since.
+    pub(crate) fn is_taken_by_step(&self, node: &NodeName) -> bool {
+        let mut steps = (self.running_operations()).flat_map(|(_, it)| it.steps.unsettled());
+        steps.any(|(_, step)| step.node.as_ref() == Some(node))
     }
 
     fn service_label(&self, node: &NodeName) -> Option<&String> {

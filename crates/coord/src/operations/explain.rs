@@ -33,14 +33,15 @@ impl State {
             return Vec::new();
         };
         let mut budget = DisruptionBudget::new(self, number, Gate::Begin);
+        let mut order_budget = None;
         let (stage, _) = operation.current_stage();
         let steps = operation.plan.steps().zip(&operation.steps).enumerate();
         let waits = steps.map(|(at, (planned, step))| match step.phase {
             StepPhase::Clearing => {
-                let mut budget = DisruptionBudget::new(self, number, Gate::Order);
+                let budget = order_budget.get_or_insert_with(|| DisruptionBudget::new(self, number, Gate::Order));
                 let is_done = |node| self.has_handed_over(&planned.after, node);
                 Some(match budget.admit(planned) {
-                    Err(it) if step.node.as_ref().is_some_and(is_done) => explain_obstacle(it, &budget),
+                    Err(it) if step.node.as_ref().is_some_and(is_done) => explain_obstacle(it, budget),
                     _ => "its node hands over what it leads".into(),
                 })
             }
@@ -72,8 +73,8 @@ impl State {
             {
                 "its node is to come back: it has not opened all its replicas".into()
             }
-            None if self.session_in_doubt(step).is_some() => {
-                "its node is to come back: its session has not been heard since the step".into()
+            None if self.awaits_keep_alives(step) => {
+                "its node is to come back: its service has not kept its session alive since the step".into()
             }
             None => "its node is to come back".into(),
         }
@@ -99,6 +100,9 @@ fn explain_unavailable(node: &NodeName, why: Unavailable<'_>) -> String {
         Unavailable::Busy(by) => format!("{node:?} (operation {by} works on it)"),
         Unavailable::Unsettled(by) => {
             format!("{node:?} (a step of operation {by} failed or was interrupted there)")
+        }
+        Unavailable::Unheard => {
+            format!("{node:?} (its service has not kept a session alive since it last stopped)")
         }
         // The output of a health command would be repeated for each step.
         Unavailable::Down(Outage::Unhealthy(_)) => format!("{node:?} (its health command fails)"),
@@ -139,10 +143,6 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
                 value.unwrap_or("-")
             )
         }
-        Obstacle::PollWouldBlock(group) => format!(
-            "group {group:?} would elect no successor: a contender that must answer its poll is down"
-        ),
-        Obstacle::PollIsDue(group) => format!("group {group:?} is being handed over"),
         Obstacle::Strands {
             group, needed: 1, ..
         } => format!("group {group:?} would have no other contender"),

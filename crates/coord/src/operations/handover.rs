@@ -101,12 +101,16 @@ impl State {
         let Some(node) = node.filter(|_| drained) else {
             return;
         };
-        // Another operation's step may count on this drain.
+        // Another step may count on this drain, also one that has failed.
         let heir = self.running_operations().find_map(|(number, operation)| {
-            let (at, _) = operation.steps.under_way().find(|(at, step)| {
-                step.node.as_ref() == Some(&node)
-                    && operation.planned_at(*at).after == StepCondition::Drained
-            })?;
+            let steps = &operation.steps;
+            let (at, _) = steps
+                .under_way()
+                .chain(steps.unsettled())
+                .find(|(at, step)| {
+                    step.node.as_ref() == Some(&node)
+                        && operation.planned_at(*at).after == StepCondition::Drained
+                })?;
             Some((number, at))
         });
         match heir.filter(|_| self.has_planners()) {

@@ -17,6 +17,8 @@ use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 
 const CANARIES_MAX: u32 = 100;
+/// The title is copied into the record for each step, and a stage's name into each step's view.
+const TITLE_BYTES_MAX: usize = 1_024;
 const DAY_MINUTES: u32 = 24 * 60;
 const WAIT_MS_MIN: u64 = 1_000;
 const WAIT_MS_MAX: u64 = 30 * 24 * 3_600_000;
@@ -76,6 +78,18 @@ fn check_plan(plan: &OperationPlan) -> Result<(), Rejection> {
     Ok(())
 }
 
+/// The limits that level 3 adds to a plan.
+fn check_stages(plan: &OperationPlan) -> Result<(), Rejection> {
+    validate::at_most(Quantity::Stages, plan.stages.len(), STEPS_MAX)?;
+    validate::at_most(Quantity::TitleSize, plan.title.len(), TITLE_BYTES_MAX)?;
+    let longest = plan.stages.iter().map(|it| it.name.len()).max();
+    validate::at_most(
+        Quantity::StageNameSize,
+        longest.unwrap_or(0),
+        TITLE_BYTES_MAX,
+    )
+}
+
 impl State {
     pub(crate) fn start_operation(
         &mut self,
@@ -86,6 +100,9 @@ impl State {
     ) -> Outcome {
         check_plan(plan)?;
         check_pacing(pacing)?;
+        if self.has_planners() {
+            check_stages(plan)?;
+        }
         let under_way = self.operations().filter(|(_, it)| !it.is_over).count();
         validate::at_most(Quantity::Operations, under_way + 1, OPERATIONS_MAX)?;
         let steps = plan.steps().map(|planned| {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_types::{
     ClusterTime, FencingToken, GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing,
-    SessionId, StepPlace, WallTime,
+    StepPlace, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -38,9 +38,6 @@ pub struct StepRecord {
     /// It has failed for good since its last order, and an operator has it tried again or undone.
     pub(super) had_failed: bool,
     pub(super) reported_at: ClusterTime,
-    /// The node's session at the last report. It outlasts its process by a TTL, so it proves
-    /// nothing until the leader has heard it again.
-    pub(super) old_session: Option<SessionId>,
     /// Its node was cordoned before the step drained it.
     pub(super) was_cordoned: bool,
     /// The step drained its node, then released it without running a command. Starting the step
@@ -144,11 +141,12 @@ impl State {
                 {
                     continue;
                 }
-                let session = step.node.as_ref().and_then(|it| self.node(it)?.session);
                 let now = self.cluster_time;
+                if let Some(node) = &step.node {
+                    self.doubt_sessions(node, now);
+                }
                 let record = &mut self.step_mut(number, at).record;
-                (record.is_unsettled, record.old_session) = (true, session);
-                record.reported_at = now;
+                (record.is_unsettled, record.reported_at) = (true, now);
                 // Any entry in its agent's journal counts, and none proves nothing.
                 record.first_token = FencingToken(1);
                 // Level 2 does not say whether a waiting step failed or lost its agent.

@@ -128,12 +128,14 @@ impl State {
         let is_small = operation.steps.len() <= STEPS_WITH_OUTPUT_MAX;
         let (undoes, has_planners) = (operation.undoes, self.has_planners());
         let (now, wall) = (self.cluster_time, self.estimated_wall());
-        // Work inside a process can kill it too, which a health command would show at once.
-        let in_doubt = (operation.steps[at].node.as_ref())
-            .filter(|it| may_restart(operation.planned_at(at)) || !self.passes_health(it));
-        // A process that is its own agent proves with its report that it lives.
-        let old_session =
-            (in_doubt.and_then(|it| self.session_of(it))).filter(|it| *it != session.id);
+        // Work inside a process can kill it too, which a health command would show at once. A
+        // process that is its own agent proves with its report that it lives.
+        let in_doubt = (operation.steps[at].node.clone())
+            .filter(|it| may_restart(operation.planned_at(at)) || !self.passes_health(it))
+            .filter(|it| self.session_of(it) != Some(session.id));
+        if let Some(node) = in_doubt {
+            self.doubt_sessions(&node, now);
+        }
         let mut step = self.step_mut(number, at);
         let end = match &report.outcome {
             StepOutcome::Done => {
@@ -175,7 +177,7 @@ impl State {
             let record = &mut step.record;
             (record.stdout, record.stderr) = (kept(&report.stdout), kept(&report.stderr));
             (record.ended, record.reported_at, record.interruptions) = (wall, now, 0);
-            (record.old_session, record.revocations) = (old_session, 0);
+            record.revocations = 0;
         }
         let (node, phase) = (step.node.clone(), step.phase);
         drop(step);

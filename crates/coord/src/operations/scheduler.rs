@@ -1,6 +1,6 @@
 //! Plans which steps are next. It runs outside apply, so it can change without a feature level.
 
-use quorate_types::{ClusterTime, OperationNumber, SessionId, WallTime};
+use quorate_types::{ClusterTime, OperationNumber, WallTime};
 
 use super::actions::{OperationAction, OperationActionKind as Kind};
 use super::budget::{DisruptionBudget, Gate, Unavailable};
@@ -13,7 +13,7 @@ const BEGUN_MAX: usize = 64;
 /// The wait before the first retry of a step. It doubles with each failure.
 const RETRY_MS: u64 = 2_000;
 const RETRY_MS_MAX: u64 = 60_000;
-/// How often to look whether a node's old session was heard.
+/// How often to look whether a session in doubt was heard.
 const LISTEN_MS: u64 = 200;
 /// Cluster time stands still without a leader, so a wait for the wall clock is checked this often.
 const WALL_CHECK_MS: u64 = 60_000;
@@ -38,30 +38,19 @@ impl State {
         if let Some(until) = stopping.filter(|it| **it > self.cluster_time).min() {
             draft.wake_by(*until);
         }
-        for (number, operation) in self.running_operations() {
+        for (place, (number, operation)) in self.running_operations().enumerate() {
             let mut scheduler = Scheduler {
                 draft: &mut draft,
                 input,
                 number,
                 undoes: operation.undoes,
             };
+            if place == 0 {
+                scheduler.note_keep_alives(self);
+            }
             scheduler.run(operation);
         }
         draft
-    }
-
-    /// The sessions whose keep-alives the planner needs to know of: [`PlanInput::heard`].
-    pub fn sessions_in_doubt(&self) -> impl Iterator<Item = SessionId> {
-        let steps = self
-            .running_operations()
-            .flat_map(|(_, it)| it.steps.under_way());
-        steps.filter_map(|(_, step)| self.session_in_doubt(step))
-    }
-
-    pub(super) fn session_in_doubt(&self, step: &Step) -> Option<SessionId> {
-        let session = self.session_of(step.node.as_ref()?)?;
-        (step.phase == StepPhase::Returning && step.record.old_session == Some(session))
-            .then_some(session)
     }
 
     /// What holds a waiting step back. Pacing never holds a node that may be down, and neither the
@@ -125,7 +114,7 @@ impl Scheduler<'_> {
     fn run(&mut self, before: &Operation) {
         for (at, step) in before.steps.under_way() {
             match step.phase {
-                StepPhase::Returning => self.await_return(at as u32, step),
+                StepPhase::Returning => drop(self.propose(Kind::Finish(at as u32))),
                 StepPhase::Clearing => self.await_handover(before, at),
                 _ => {}
             }
@@ -151,25 +140,18 @@ impl Scheduler<'_> {
         }
     }
 
-    fn await_return(&mut self, at: u32, step: &Step) {
-        let state = &self.draft.state;
-        if let Some(session) = state
-            .session_in_doubt(step)
-            .and_then(|it| state.session(it))
-        {
+    fn note_keep_alives(&mut self, state: &State) {
+        for (id, since) in state.unheard_sessions() {
             // A keep-alive that the process sent before it died may still be on its way.
-            let in_flight_ms = (session.ttl_ms / 10).min(1_000);
-            let (id, since) = (
-                session.key.id,
-                step.record.reported_at.plus_ms(in_flight_ms),
-            );
-            if self.input.heard.get(&id).is_some_and(|at| *at >= since) {
-                self.propose(Kind::Heard(at, id));
-            } else {
-                self.draft.wake_by(state.cluster_time.plus_ms(LISTEN_MS));
+            let in_flight_ms = state
+                .session(id)
+                .map_or(0, |it| (it.ttl_ms / 10).min(1_000));
+            let since = since.plus_ms(in_flight_ms);
+            match self.input.heard.get(&id).filter(|at| **at >= since) {
+                Some(at) => drop(self.propose(Kind::Heard(id, ClusterTime(at.0 - in_flight_ms)))),
+                None => (self.draft).wake_by(since.max(state.cluster_time.plus_ms(LISTEN_MS))),
             }
         }
-        self.propose(Kind::Finish(at));
     }
 
     fn await_handover(&mut self, operation: &Operation, at: usize) {

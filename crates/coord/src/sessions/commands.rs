@@ -181,7 +181,7 @@ impl State {
             let id = session.key.id;
             // One key-value revision for each session that had keys, before any new election.
             self.kv.end_lease(id.0);
-            self.note_session_end(cx, id, session.node.as_ref());
+            self.note_session_end(cx, &session);
             self.vacate_seat(cx, id, cause);
             if let Some(name) = &session.node {
                 cx.notes.ended.push((name.clone(), cause));

@@ -1,6 +1,7 @@
 //! Operations: limits, failures, agents that go away, and undoing.
 
 mod availability;
+mod handovers;
 mod pacing;
 mod plans;
 

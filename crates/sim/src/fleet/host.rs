@@ -1,12 +1,12 @@
 //! A host with a service and an agent. A restart kills the service, whose session lingers, and is
-//! reported before the service is back.
+//! reported before the service is back. A service that is down may open sessions and crash again.
 
 use std::collections::BTreeSet;
 
 use quorate_coord::{Command, NodeSpec, OperationCommand, Reply};
 use quorate_types::{
-    ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Phase, Report,
-    SessionKey, StepOrder, StepOutcome,
+    ClusterTime, ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Part,
+    Position, Report, SessionKey, StepOrder, StepOutcome,
 };
 
 use super::{TICK_MS, TTL_MS, World, broken, groups};
@@ -22,6 +22,8 @@ pub(super) struct Downtime {
     /// From when operations have to know.
     known_from_ms: u64,
     until_ms: u64,
+    /// Whether it keeps starting meanwhile, and crashes before it serves.
+    is_looping: bool,
 }
 
 #[derive(Debug)]
@@ -70,6 +72,10 @@ impl Host {
 impl World {
     pub(super) fn tick_host(&mut self, at: usize) -> Verdict {
         let now_ms = self.now_ms;
+        if self.has_sidecars {
+            self.tick_service(at);
+            return self.tick_agent(at);
+        }
         if self.strikes(400) {
             let until_ms = now_ms + self.random.u64(..8_000);
             self.stop_service(at, now_ms + DETECTION_MS, until_ms);
@@ -103,13 +109,12 @@ impl World {
         let known_from_ms = host
             .down
             .map_or(known_from_ms, |it| it.known_from_ms.min(known_from_ms));
-        (host.down, host.session) = (
-            Some(Downtime {
-                known_from_ms,
-                until_ms,
-            }),
-            None,
-        );
+        host.down = Some(Downtime {
+            known_from_ms,
+            until_ms,
+            is_looping: !self.has_sidecars && until_ms < u64::MAX && self.random.u8(..4) == 0,
+        });
+        host.session = host.session.filter(|_| self.has_sidecars);
     }
 
     fn open(&mut self, node: Option<NodeSpec>) -> Option<SessionKey> {
@@ -125,53 +130,75 @@ impl World {
 
     fn keep_alive(&mut self, session: SessionKey) {
         if self.heard_ms[&session] + TTL_MS / 3 <= self.now_ms {
-            self.heard_ms.insert(session, self.now_ms);
+            let before_ms = self.heard_ms.insert(session, self.now_ms);
+            (self.alive_ms).extend(before_ms.map(|at| (session.id, ClusterTime(at))));
         }
     }
 
     fn tick_service(&mut self, at: usize) {
-        let host = &self.hosts[at];
-        if host.down.is_some_and(|it| it.until_ms > self.now_ms) {
-            return;
-        }
-        if self.has_sessions && host.session.is_none() {
-            let node = NodeSpec {
-                name: host.name.clone(),
-                labels: Default::default(),
-                weight: 1,
-                max_tenures: 0,
-                max_preparing: 0,
-                contract_min: ContractVersion(1),
-                contract_max: ContractVersion(1),
-            };
+        let down = self.hosts[at].down.filter(|it| it.until_ms > self.now_ms);
+        if self.has_sessions && self.hosts[at].session.is_none() {
+            if down.is_some_and(|it| !it.is_looping) {
+                return;
+            }
             // It serves only once the old session has ended, and it has a new one.
-            let Some(session) = self.open(Some(node)) else {
+            let Some(session) = self.start_service(at) else {
                 return;
             };
-            // The first host takes back whatever it may.
-            let spec = ContenderSpec {
-                priority: i32::from(at == 0),
-                ..ContenderSpec::default()
-            };
-            let groups = groups().map(|name| (name, spec.clone())).to_vec();
-            self.apply(Command::Contend { session, groups })
-                .expect("a live session");
+            if down.is_some() {
+                return self.count("sessions of crashing services");
+            }
             self.hosts[at].session = Some(session);
         }
-        self.hosts[at].down = None;
-        let Some(session) = self.hosts[at].session else {
-            return;
+        self.hosts[at].down = down;
+        if let Some(session) = self.hosts[at].session {
+            self.keep_alive(session);
+            self.follow_directives(session, down.is_none());
+        }
+    }
+
+    fn start_service(&mut self, at: usize) -> Option<SessionKey> {
+        let session = self.open(Some(NodeSpec {
+            name: self.hosts[at].name.clone(),
+            labels: Default::default(),
+            weight: 1,
+            max_tenures: 0,
+            max_preparing: 0,
+            contract_min: ContractVersion(1),
+            contract_max: ContractVersion(1),
+        }))?;
+        // The first host takes back whatever it may.
+        let spec = ContenderSpec {
+            priority: i32::from(at == 0),
+            ..ContenderSpec::default()
         };
-        self.keep_alive(session);
-        let asked = self
-            .state
-            .groups_held(session.id)
-            .filter(|it| it.phase == Phase::Draining);
-        let reports: Vec<_> = asked
-            .filter_map(|it| Some((it.tenure_key()?, Report::Released { position: None })))
-            .collect();
-        // A slow handover leaves time for another host to fail.
-        if !reports.is_empty() && self.random.u8(..12) == 0 {
+        let groups = groups().map(|name| (name, spec.clone())).to_vec();
+        self.apply(Command::Contend { session, groups })
+            .expect("a live session");
+        Some(session)
+    }
+
+    fn follow_directives(&mut self, session: SessionKey, is_up: bool) {
+        let standing = self.state.standing(session.id).expect("a live session");
+        // A slow handover leaves time for another host to fail, and a slow answer for a step.
+        let releases = self.random.u8(..12) == 0;
+        let answers = self.now_ms.is_multiple_of(3 * TICK_MS);
+        let mut reports = Vec::new();
+        for found in standing.parts {
+            let report = match found.part {
+                Part::Draining if releases => Report::Released { position: None },
+                Part::Polled if answers && is_up => Report::Polled {
+                    position: Position(1),
+                },
+                Part::Polled if answers => {
+                    self.count("polls beside a stopped contender");
+                    continue;
+                }
+                _ => continue,
+            };
+            reports.push((found.tenure, report));
+        }
+        if !reports.is_empty() {
             self.apply(Command::Report { session, reports })
                 .expect("a live session");
         }

@@ -51,7 +51,9 @@ impl World {
     }
 
     fn start_operation(&mut self) {
-        let (kind, zone) = (self.random.u8(..4), self.random.choice(["a", "b", ""]));
+        let (mut kind, zone) = (self.random.u8(..4), self.random.choice(["a", "b", ""]));
+        // A restart without a drain may stop a leader.
+        kind += u8::from(kind == 1 && self.has_sidecars);
         let group = groups()[0].clone();
         let hosts = self
             .hosts
@@ -78,7 +80,7 @@ impl World {
                 per_label: (self.random.u8(..4) == 0).then(|| ("zone".to_owned(), 1)),
                 tries: self.random.u32(1..=2),
                 failures: self.random.u32(..3),
-                may_strand: self.random.u8(..4) == 0,
+                may_strand: !self.has_sidecars && self.random.u8(..4) == 0,
             },
         };
         let mut pacing = OperationPacing::default();
@@ -132,7 +134,11 @@ impl World {
     fn meddle(&mut self, number: OperationNumber, operation: &Operation) {
         let at = self.random.usize(..operation.steps.len());
         let node = node_of(operation.plan.steps().nth(at).expect("one of its steps")).clone();
-        match self.random.u8(..12) {
+        // A node whose step is dropped may be elected before its health shows that it is down.
+        match self
+            .random
+            .u8(if self.has_sidecars { 3..12 } else { 0..12 })
+        {
             0 => self.cancel(number, operation),
             1 => self.exclude(number, node),
             2 if self.steer(number, OperationOrder::Skip(at as u32)) => {
@@ -156,8 +162,9 @@ impl World {
             .map(|it| it.name.clone());
         let gone: Vec<_> = gone.collect();
         // Two operations can each hold a node that the other needs, and lost hosts strand groups.
-        let is_hopeless =
-            self.ordered.len() > 1 || !gone.is_empty() && self.hosts.len() - gone.len() < 3;
+        let is_led = (self.state.group(&groups()[1])).is_some_and(|it| it.holder().is_some());
+        let is_stranded = self.hosts.len() - gone.len() < 3 || !is_led;
+        let is_hopeless = self.ordered.len() > 1 || !gone.is_empty() && is_stranded;
         for node in gone {
             self.exclude(number, node);
         }

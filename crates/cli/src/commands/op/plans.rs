@@ -243,7 +243,7 @@ async fn check_groups(client: &Client, plan: &OperationPlan) -> anyhow::Result<(
     }
 }
 
-async fn groups(client: &Client, prefix: &str) -> anyhow::Result<Vec<GroupName>> {
+pub(super) async fn groups(client: &Client, prefix: &str) -> anyhow::Result<Vec<GroupName>> {
     let groups = client.list_all_groups(prefix).await?.groups;
     if groups.is_empty() {
         let what = format!("there is no group below `{prefix}`");

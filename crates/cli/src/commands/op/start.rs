@@ -175,6 +175,7 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
         dry_run,
     } = request(&client, kind).await?;
     let mut paced = pacing.parse().map_err(Failure::usage)?;
+    check_counts(&plan)?;
     let checked = plans::check(&client, &plan).await;
     if dry_run {
         // A file can be looked at without servers.
@@ -184,6 +185,14 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
             Ok(_) => {}
         }
         return preview(context, &plan, &pacing);
+    }
+    if let Some(prefix) = paced
+        .covers
+        .as_ref()
+        .filter(|_| matches!(kind, Kind::Plan { .. }))
+    {
+        // A misspelt prefix would guard nothing.
+        plans::groups(&client, prefix).await?;
     }
     if checked?.0 < 3 {
         paced.covers = None;
@@ -203,6 +212,22 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
         &started,
         &format!("operation {number} has {steps} steps: quorate op watch {number}"),
     )
+}
+
+/// The servers check this too, but a dry run does not ask them.
+fn check_counts(plan: &OperationPlan) -> Result<(), Failure> {
+    let limits = &plan.limits;
+    let counts = [
+        ("the number of steps", plan.steps().count()),
+        ("max-unavailable", limits.at_once as usize),
+        ("tries", limits.tries as usize),
+    ];
+    match counts.into_iter().find(|(_, count)| *count == 0) {
+        Some((what, _)) => Err(Failure::usage(format!(
+            "{what} is 0; it must be at least 1"
+        ))),
+        None => Ok(()),
+    }
 }
 
 fn preview(context: &Context, plan: &OperationPlan, pacing: &PacingArgs) -> anyhow::Result<u8> {

@@ -7,7 +7,7 @@ use quorate_types::{
 use super::*;
 
 impl Store {
-    fn set_health(&mut self, at: usize, health: NodeHealth) {
+    pub(super) fn set_health(&mut self, at: usize, health: NodeHealth) {
         self.offer_health(at, health, 0);
     }
 
@@ -21,6 +21,15 @@ impl Store {
             seq,
         };
         self.command(offer).unwrap();
+    }
+
+    /// The new session is silent.
+    fn restart_service(&mut self, at: usize) {
+        self.world.expire(&self.nodes[at..=at]);
+        self.world.plans = false;
+        self.nodes[at] = self.world.open(NODES[at]);
+        self.world.silent.push(self.nodes[at].id);
+        self.world.plans = true;
     }
 
     fn roll(&mut self) -> OperationNumber {
@@ -51,6 +60,56 @@ fn session_of_a_killed_process_does_not_show_that_its_node_is_back() {
     );
     store.steer(number, OperationOrder::Skip(0)).unwrap();
     assert_eq!(store.finish(), 1);
+}
+
+#[test]
+fn service_that_crashes_after_each_start_is_not_back() {
+    let mut store = Store::new();
+    let number = store.roll();
+    store.world.silent.push(store.nodes[0].id);
+    store.finish();
+    for _ in 0..3 {
+        store.restart_service(0);
+        store.world.advance(5_000);
+        assert_eq!(store.phases(number)[0], StepPhase::Returning);
+    }
+    store.world.silent.clear();
+    store.world.advance(60_000);
+    assert_eq!(store.phases(number)[0], StepPhase::Done);
+}
+
+#[test]
+fn service_that_crashed_counts_until_it_has_run_for_a_while_or_is_healthy() {
+    for has_health in [false, true] {
+        let mut store = Store::new();
+        let ttl_ms = store.world.state.session(store.nodes[2].id).unwrap().ttl_ms;
+        store.restart_service(2);
+        store.world.silent.clear();
+        let number = store.start(plan(vec![vec![restart("n1")], vec![restart("n3")]]));
+        store.world.advance(2 * ttl_ms);
+        assert!(store.waits(number, 0).contains("not kept a session alive"));
+        match has_health {
+            true => store.set_health(2, NodeHealth::Passing),
+            false => drop(store.world.advance(ttl_ms)),
+        }
+        assert_eq!(store.finish(), 0);
+    }
+}
+
+#[test]
+fn node_stays_drained_until_each_operation_that_failed_on_it_is_decided() {
+    let mut store = Store::new();
+    let [first, second] = [(); 2].map(|()| {
+        let mut once = plan(vec![vec![restart("n1")]]);
+        once.limits.tries = 1;
+        let number = store.start(once);
+        store.fail();
+        number
+    });
+    store.command(OperationCommand::Cancel(first)).unwrap();
+    assert_eq!(store.admission("n1"), NodeAdmission::Draining);
+    store.command(OperationCommand::Cancel(second)).unwrap();
+    assert_eq!(store.admission("n1"), NodeAdmission::Open);
 }
 
 #[test]
@@ -551,28 +610,6 @@ fn contender_that_was_forgotten_can_still_be_excluded() {
     store
         .command(OperationCommand::Exclude(number, node("n3")))
         .unwrap();
-}
-
-#[test]
-fn leader_keeps_a_group_whose_poll_would_lack_an_answer() {
-    use quorate_types::{ElectionPolicy, GroupSpec};
-    for (answers_min, is_taken) in [(None, false), (Some(3), false), (Some(2), true)] {
-        let mut store = Store::new();
-        let policy = ElectionPolicy::Freshest { answers_min };
-        store.world.create("f", GroupSpec { policy, ..plain() });
-        for (at, session) in store.nodes.clone().into_iter().enumerate() {
-            store.world.contend_at(session, "f", i32::from(at == 0));
-        }
-        for session in store.nodes.clone() {
-            let position = Position(0);
-            let _ = (store.world).report(session, "f", Report::Polled { position });
-        }
-        store.world.check("f", Phase::Active, Some(store.nodes[0]));
-        store.offer_health(2, NodeHealth::Failing("down".into()), 1);
-        store.start(plan(vec![vec![restart("n1")]]));
-        let admission = store.admission("n1");
-        assert_eq!(admission == NodeAdmission::Draining, is_taken);
-    }
 }
 
 #[test]

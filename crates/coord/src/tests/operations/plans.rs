@@ -85,3 +85,15 @@ fn declined_handover_for_a_step_is_asked_for_again_later() {
     store.hand_over();
     assert_eq!(store.order().0, store.agents[0]);
 }
+
+#[test]
+fn plan_with_too_many_stages_or_too_long_names_is_refused() {
+    let mut store = Store::new();
+    let mut plans = [(); 3].map(|()| plan(vec![vec![restart("n1")]]));
+    plans[0].stages.resize(10_001, OperationStage::default());
+    plans[1].stages[0].name = "x".repeat(1_025);
+    plans[2].title = "x".repeat(1_025);
+    for plan in plans {
+        assert!(store.world.apply(Command::StartOperation { plan }).is_err());
+    }
+}
