@@ -47,3 +47,34 @@ tests:
           - exp_labels: {severity: critical, job: quorate, cluster: b, alarm: NOSPACE}
             exp_annotations:
               summary: "The alarm NOSPACE is on: writes to the key space are refused."
+  # One server of three is overloaded and short of memory. Another has no memory limit.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_overloaded{instance="s1"}', values: "1x15"}
+      - {series: 'quorate_overloaded{instance="s2"}', values: "0 1 0x13"}
+      - {series: 'quorate_degraded{job="quorate", cluster="a", instance="s1"}', values: "1x15"}
+      - {series: 'quorate_degraded{job="quorate", cluster="a", instance="s2"}', values: "1x15"}
+      - {series: 'process_resident_memory_bytes{instance="s1"}', values: "700x15"}
+      - {series: 'quorate_memory_limit_bytes{instance="s1"}', values: "1000x15"}
+      - {series: 'process_resident_memory_bytes{instance="s2"}', values: "700x15"}
+      - {series: 'quorate_memory_limit_bytes{instance="s2"}', values: "0x15"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: QuorateOverloaded
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: s1}
+            exp_annotations:
+              summary: "Requests wait for admission at s1: quorate status names the callers."
+      - {eval_time: 9m, alertname: QuorateDegraded, exp_alerts: []}
+      - eval_time: 11m
+        alertname: QuorateDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, cluster: a}
+            exp_annotations:
+              summary: "Rebalancing and operations wait: quorate overload says why."
+      - eval_time: 6m
+        alertname: QuorateMemoryShort
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: s1}
+            exp_annotations:
+              summary: "s1 uses 70% of its memory: compact the key space, or raise the limit."

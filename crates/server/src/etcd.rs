@@ -39,6 +39,7 @@ mod maintenance;
 mod observe;
 mod passwords;
 mod quota;
+mod restore;
 #[cfg(test)]
 mod space;
 mod token;
@@ -82,6 +83,7 @@ pub(crate) struct Etcd {
     passwords: passwords::Passwords,
     /// Calls that wait for keys to be deleted.
     waiting: Arc<waiting::Waiting>,
+    restore_wait: Arc<restore::RestoreWait>,
 }
 
 impl Etcd {
@@ -90,6 +92,7 @@ impl Etcd {
             waiting: waiting::Waiting::new(Arc::clone(&api.publisher)),
             api,
             lease_ids: Arc::default(),
+            restore_wait: Arc::default(),
             quota: Arc::new(quota::Quota::new(config.quota_bytes)),
             passwords: passwords::Passwords::new(config.bcrypt_cost, config.auth_token_ttl),
         }

@@ -2,6 +2,7 @@
 //! servers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use crate::harness::{Cluster, eventually, quorate, run};
 
@@ -89,6 +90,29 @@ fn a_snapshot_saved_under_load_is_restored_as_another_cluster() {
         said.code, 3,
         "history before the restore is compacted: {said:?}"
     );
+}
+
+#[test]
+fn a_restored_cluster_grants_no_lock_while_an_old_holder_may_believe_in_its_own() {
+    let mut old = Cluster::start();
+    let file = old.directory().join("saved");
+    let file = file.to_str().unwrap();
+    old.run(&["snapshot", "save", file]).ok();
+    (0..3).for_each(|n| old.kill_server(n));
+    let mut new = old.moved();
+    for n in 0..3 {
+        let mut command = quorate();
+        command.args(["snapshot", "restore", file, "--ttl-longest", "12s"]);
+        run(command.args(server_options(&new, n))).ok();
+    }
+    let started = Instant::now();
+    (0..3).for_each(|n| new.start_server(n));
+    eventually("keys can be written", || {
+        (new.run(&["kv", "put", "after", "1"]).code == 0).then_some(())
+    });
+    // The wait is longer than the timeout of one call.
+    new.run(&["lock", "l", "--", "true"]).ok();
+    assert!(started.elapsed() >= Duration::from_secs(12));
 }
 
 #[test]

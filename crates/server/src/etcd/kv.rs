@@ -181,6 +181,9 @@ impl Kv for Etcd {
             return self.read_txn(&caller, serializable, op).await;
         }
         check_size(&request)?;
+        if super::restore::enters_queue(&op) {
+            self.await_old_holders().await;
+        }
         let (revision, reply) = self.execute(&caller, op).await?;
         if !matches!(reply, KvOpReply::Txn(_)) {
             return Err(errors::unexpected(&reply));

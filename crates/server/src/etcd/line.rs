@@ -198,7 +198,7 @@ impl Etcd {
             Ok(entered) => entered,
             Err(status) => return Err(withdraw.unless_unknown(status)),
         };
-        let at = if is_first && self.restore_wait().is_zero() {
+        let at = if is_first && self.restore_wait_ms() == 0 {
             Ok(place.entered)
         } else {
             self.wait_in_line(caller, &place, &withdraw, stand.taken)
@@ -211,12 +211,6 @@ impl Etcd {
             }
             Err(status) => Err(withdraw.unless_unknown(status)),
         }
-    }
-
-    /// How long a holder from before a restore may still believe that it has a lock.
-    fn restore_wait(&self) -> Duration {
-        let state = &self.api.publisher.version().state;
-        Duration::from_millis(state.granting_from().ms_since(state.cluster_time()))
     }
 
     /// Waits until a place is first.
@@ -235,9 +229,7 @@ impl Etcd {
         };
         let line = async {
             let mut version = self.reached(place.entered).await;
-            let wait = self.restore_wait();
-            if !wait.is_zero() {
-                tokio::time::sleep(wait).await;
+            if self.await_old_holders().await {
                 version = self.api.publisher.version();
             }
             loop {
