@@ -24,7 +24,7 @@ const RENEW_MS: u64 = 2_000;
 const STALE_MS: u64 = 8_000;
 const RATE_LIMITS_MAX: usize = 1_000;
 
-/// A server's word that it is overloaded.
+/// A server's report that it is overloaded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverloadReport {
     /// What waits there, and whose requests, for people.

@@ -60,6 +60,8 @@ struct World {
     /// Sessions belong to sidecars, which outlive their services but then cannot answer polls.
     /// Only steps stop services in such a run, so every group must keep a leader.
     has_sidecars: bool,
+    /// The answers that the freshest group demands; 1 stands for the default.
+    answers_min: usize,
     /// When the freshest group last had a leader.
     led_ms: u64,
     ordered: BTreeMap<OperationNumber, Ordered>,
@@ -90,6 +92,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         has_sessions: signs & 1 != 0,
         has_health: signs & 2 != 0,
         has_sidecars: signs == 3 && random.bool(),
+        answers_min: 1,
         led_ms: 0,
         random,
         now_ms: 0,
@@ -115,6 +118,7 @@ impl World {
         };
         let mut groups = groups().map(|name| (name, spec.clone())).to_vec();
         let answers_min = self.random.u32(1..=self.hosts.len() as u32);
+        self.answers_min = answers_min as usize;
         groups[1].1.policy = ElectionPolicy::Freshest {
             answers_min: (answers_min > 1).then_some(answers_min),
         };

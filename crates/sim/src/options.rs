@@ -54,7 +54,7 @@ pub struct Options {
     /// Run operations over nodes whose real health is hidden, around a backbone that never fails.
     #[arg(long, conflicts_with_all = ["scenario", "stores"])]
     pub fleet: bool,
-    /// Run floods against the rules of admission, in front of one log of limited speed.
+    /// Simulate request floods, to check admission control and the degraded mode.
     #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet"])]
     pub floods: bool,
     /// Run a named scenario instead of random worlds (`all`: every one; `list`: their names).

@@ -93,7 +93,7 @@ fn operation_action(input: &mut Input<'_>) -> OperationAction {
             Finish(step),
             Pause,
             End,
-            Heard(step, session),
+            Heard(session, ClusterTime(u64::from(step) * 10_000)),
             PauseAfterCanary,
             PauseStalled,
         ]),

@@ -51,11 +51,12 @@ impl State {
         }
     }
 
-    /// The best contender whose priority is above the holder's.
+    /// The best contender whose priority is above the holder's, if it can take over.
     pub(crate) fn outranking(&self, group: &Group) -> Option<Bid> {
         let holder = group.holder()?;
         let priority = group.contenders.get(&holder).map(|c| c.priority)?;
-        if !group.contenders.values().any(|c| c.priority > priority) {
+        if !group.contenders.values().any(|c| c.priority > priority) || self.poll_would_wait(group)
+        {
             return None;
         }
         let mut bids = self.bids(group, group.is_prepared_for(), Some(holder));
@@ -269,9 +270,7 @@ impl State {
             return false;
         };
         if self.needs_poll_after_release(group) {
-            let released_by = (group.holder_last.as_ref()).and_then(|it| self.node(it)?.session);
-            let memory = self.poll_memory_mut(id);
-            (memory.heir, memory.released_by) = (Some(heir.node.clone()), released_by);
+            self.poll_memory_mut(id).heir = Some(heir.node.clone());
             return false;
         }
         let is_ready = heir

@@ -2,8 +2,7 @@
 //! under the new tenure number (protocol, section 4).
 
 use quorate_types::{
-    Cause, DataPosition, DirectiveKind, ElectionPolicy, FencingToken, NodeName, Phase, Position,
-    SessionId,
+    Cause, DataPosition, DirectiveKind, ElectionPolicy, FencingToken, Phase, Position, SessionId,
 };
 
 use crate::context::Context;
@@ -102,14 +101,6 @@ impl State {
         cx.dirty.insert(id);
     }
 
-    /// Has the polls that ask a node decided again, because they may no longer wait for it.
-    pub(crate) fn reconsider_polls(&self, cx: &mut Context<'_>, node: &NodeName) {
-        let session = self.node(node).and_then(|it| it.session);
-        if let Some(seat) = session.and_then(|it| self.groups.derived.seats.get(&it)) {
-            cx.dirty.extend(seat.aside.iter());
-        }
-    }
-
     /// Elects if enough contenders have answered. If not, starts another round at the deadline.
     pub(super) fn settle_poll(&mut self, cx: &mut Context<'_>, id: GroupId, at_deadline: bool) {
         let group = self.by_id(id);
@@ -182,7 +173,7 @@ impl State {
         }
         if self.poll_memory(id).is_some() {
             let memory = self.poll_memory_mut(id);
-            (memory.heir, memory.released_by) = (None, None);
+            memory.heir = None;
             let mut answers = std::mem::take(&mut memory.answers).into_iter();
             if let Some((_, answer)) = answers.find(|(by, _)| *by == bid.session) {
                 self.on_poll_won(cx, id, &bid.node, answer, is_loss);

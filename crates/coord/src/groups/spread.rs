@@ -215,7 +215,7 @@ impl State {
         self.groups.balance.trigger();
     }
 
-    /// Looks whether a node that has recovered outranks holders, or leads too little.
+    /// Looks again for voluntary handovers in the groups of a node that is back.
     pub(crate) fn reconsider_node(&mut self, cx: &mut Context<'_>, node: &NodeName) {
         let Some(session) = self.node(node).and_then(|it| it.session) else {
             return;
@@ -340,6 +340,7 @@ impl State {
         match crate::groups::elect::best(bids, &group.key.name) {
             None => Movable::No,
             Some(_) if group.calm_until > self.cluster_time => Movable::Young(group.calm_until),
+            Some(_) if self.poll_would_wait(group) => Movable::No,
             Some((bid, _)) => Movable::To(Box::new(bid)),
         }
     }

@@ -2,8 +2,8 @@
 //! data (docs/groups.md#who-must-answer-a-poll).
 
 use quorate_types::{
-    Cause, DataPosition, ElectionPolicy, FencingToken, Member, NodeAdmission, NodeName, Phase,
-    PollAnswer, ReplicaSet, Revision, SessionId,
+    DataPosition, ElectionPolicy, FencingToken, Member, NodeAdmission, NodeName, Phase, PollAnswer,
+    ReplicaSet, Revision, SessionId,
 };
 
 use super::elect::{Bid, best};
@@ -287,13 +287,7 @@ impl State {
         let mut released = group.required.map(|it| it.0);
         match self.electorate(group) {
             Electorate::Nodes { voters, spare } => {
-                let counted = tally.count_nodes(group, self.poll_memory(group.id), &voters, spare);
-                if self.has_last_leaders_answer(group, &tally) {
-                    tally.silent.retain(|it| !self.is_excused(group, it));
-                    counted.or_else(|_| tally.await_others())?;
-                } else {
-                    counted?;
-                }
+                tally.count_nodes(group, self.poll_memory(group.id), &voters, spare)?;
                 tally.check_comparable()?;
             }
             Electorate::Unknown => return Err(PollBlock::NewAtSnapshot),
@@ -331,28 +325,6 @@ impl State {
             return Err(PollBlock::Silent(tally.silent));
         }
         self.choose_fresh(group, &tally, released)
-    }
-
-    /// Whether the session that handed the group over has answered, and nobody is ahead of it. Like
-    /// a released position, that answer covers every acknowledged write.
-    fn has_last_leaders_answer(&self, group: &Group, tally: &Tally) -> bool {
-        let Some(memory) = self.poll_memory(group.id) else {
-            return false;
-        };
-        let is_released = (group.predecessor).is_some_and(|it| it.outcome == Cause::Released);
-        let answer = tally.answers.iter().find(|it| {
-            Some(it.session) == memory.released_by && Some(&it.node) == group.holder_last.as_ref()
-        });
-        let position = answer.map(|it| it.full.position);
-        let may_be_wiped = memory.has_seen_data && position == Some(DataPosition::default());
-        is_released && position == Some(tally.highest()) && !may_be_wiped
-    }
-
-    /// Whether a contender is known to be down. The successor's health does not count: it often
-    /// fails while nobody leads.
-    fn is_excused(&self, group: &Group, node: &NodeName) -> bool {
-        let heir = self.poll_memory(group.id).and_then(|it| it.heir.as_ref());
-        self.is_taken_by_step(node) || self.fails_health(node) && heir != Some(node)
     }
 
     /// Whether a node has failed as the leader, or is not to lead.

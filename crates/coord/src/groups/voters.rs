@@ -7,9 +7,10 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use quorate_types::{ClusterTime, NodeName, PollAnswer, Revision, SessionId};
+use quorate_types::{ClusterTime, ElectionPolicy, NodeName, PollAnswer, Revision, SessionId};
 use serde::{Deserialize, Serialize};
 
+use super::group::Group;
 use super::{GroupId, GroupStore};
 use crate::state::State;
 
@@ -30,8 +31,6 @@ pub(super) struct PollMemory {
     pub(super) answers: Vec<(SessionId, PollAnswer)>,
     /// The successor of a handover that ends in a poll.
     pub(super) heir: Option<NodeName>,
-    /// The session that released the group in that handover.
-    pub(super) released_by: Option<SessionId>,
     /// When accepting a loss last came to mean something else: a tenure ended, a poll began, or a
     /// contender left it or lost its copy.
     pub(super) changed: Revision,
@@ -100,6 +99,38 @@ impl GroupStore {
 }
 
 impl State {
+    /// Whether a poll of a group without a replica set would get its answers from the contenders
+    /// that are up.
+    pub(crate) fn could_poll(&self, group: &Group, is_up: impl Fn(&NodeName) -> bool) -> bool {
+        let sessions = group.contenders.keys();
+        let nodes = sessions.filter_map(|it| self.session(*it)?.node.as_ref());
+        let up = nodes.filter(|it| is_up(it)).count();
+        let voters = self.poll_memory(group.id).map_or(0, |it| it.voters().len());
+        match group.spec.policy {
+            ElectionPolicy::Priority => true,
+            ElectionPolicy::Freshest {
+                answers_min: Some(answers),
+            } => up >= answers as usize,
+            ElectionPolicy::Freshest { answers_min: None } => {
+                up == group.contenders.len() && up >= voters.div_ceil(2)
+            }
+        }
+    }
+
+    /// Whether a voluntary handover has to wait, because its poll would: a step has taken a node
+    /// that must answer, or such a node is unhealthy.
+    pub(super) fn poll_would_wait(&self, group: &Group) -> bool {
+        if !self.has_planners() || !group.is_freshest() || self.has_replica_set(group.id) {
+            return false;
+        }
+        let is_down =
+            |node: &NodeName| self.fails_health(node) || self.taken_nodes().any(|it| it == node);
+        let mut nodes = (group.contenders.keys()).filter_map(|it| self.session(*it)?.node.as_ref());
+        // A node that a step has taken may have stopped contending.
+        (self.taken_nodes().next().is_some() || nodes.any(is_down))
+            && !self.could_poll(group, |it| !is_down(it))
+    }
+
     pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {
         self.groups.polls.0.get(&id).map(Arc::as_ref)
     }

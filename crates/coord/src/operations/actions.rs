@@ -264,7 +264,7 @@ impl State {
         // The next action of the same plan must see that this node cannot lead.
         self.update_bars(cx);
         if self.has_handed_over(&planned.after, &node) {
-            self.give_order(cx, number, at);
+            self.give_order(number, at);
         }
         true
     }
@@ -295,7 +295,7 @@ impl State {
         }
         let mut budget = DisruptionBudget::new(self, number, Gate::Order);
         if operation.paused.is_none() && budget.admit(planned).ok() == Some(node) {
-            self.give_order(cx, number, at);
+            self.give_order(number, at);
             return true;
         }
         // Followers are often unhealthy for a while after a handover. Taking it back would cause
@@ -315,14 +315,13 @@ impl State {
     }
 
     /// Orders a step that the budget has just admitted.
-    fn give_order(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) {
+    fn give_order(&mut self, number: OperationNumber, at: usize) {
         let operation = &self.operations.operations[&number];
         let node = operation.steps[at].node.as_ref().expect("it has begun");
         let agent = self.trusted_agent(node).expect("it was admitted").session;
         let (planned, undoes) = (operation.planned_at(at), operation.undoes);
         let is_on_node = matches!(planned.on, StepPlace::Node(_));
         let session = self.session_of(node);
-        self.reconsider_polls(cx, node);
         let token = FencingToken(self.revision_next().0);
         let mut step = self.step_mut(number, at);
         step.attempt += 1;
@@ -405,8 +404,12 @@ impl State {
             self.note_stopping(number, at, self.session(agent).map_or(0, |it| it.ttl_ms));
         }
         let mut step = self.step_mut(number, at);
+        let taken = step.node.clone().filter(|_| step.record.is_unsettled);
         (step.phase, step.record.is_unsettled) = (phase, false);
         drop(step);
+        if let Some(node) = taken {
+            self.reconsider_node(cx, &node);
+        }
         self.give_back(cx, number, at);
     }
 }

@@ -135,13 +135,8 @@ impl State {
         if before != Some(&agent)
             || known.is_some_and(|it| it.health != health || it.offer_seq != seq)
         {
-            match (
-                self.fails_health(node),
-                matches!(health, NodeHealth::Failing(_)),
-            ) {
-                (true, false) => self.reconsider_node(cx, node),
-                (false, true) => self.reconsider_polls(cx, node),
-                _ => {}
+            if self.fails_health(node) && !matches!(health, NodeHealth::Failing(_)) {
+                self.reconsider_node(cx, node);
             }
             // A session works on one node.
             self.remove_agent(session.id);

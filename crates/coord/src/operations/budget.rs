@@ -35,6 +35,10 @@ pub(super) enum Obstacle<'a> {
         needed: usize,
         able: usize,
     },
+    /// The node leads a group whose next poll would lack answers.
+    PollWouldBlock(&'a GroupName),
+    /// A poll needs the node's answer, or is about to.
+    PollIsDue(&'a GroupName),
 }
 
 /// Why a node counts against a budget.
@@ -287,11 +291,24 @@ fn strands<'a>(
     disrupted: &BTreeSet<&NodeName>,
 ) -> Option<Obstacle<'a>> {
     let session = state.session_of(node);
+    let is_up = |name: &NodeName| !disrupted.contains(name) && !state.fails_health(name);
     // A member that is down may have the only other copy of a write, and a step may wipe it.
     let mut groups = (session.into_iter())
         .flat_map(|it| state.groups_contended(it))
         .chain(state.shards_with_member(node));
     groups.find_map(|group| {
+        // Steps and polls exclude each other. `poll_would_wait` is the other half of that rule.
+        if group.is_freshest() && !state.has_replica_set(group.id) {
+            let is_changing =
+                group.pending.is_some() || matches!(group.phase, Phase::Revoking | Phase::Polling);
+            if session.is_some() && group.holder() == session {
+                if !state.could_poll(group, |it| it == node || is_up(it)) {
+                    return Some(Obstacle::PollWouldBlock(&group.key.name));
+                }
+            } else if is_changing && is_up(node) {
+                return Some(Obstacle::PollIsDue(&group.key.name));
+            }
+        }
         // Without a handover, the only copy of something may be restarted in place.
         let shard = state.shard(&group.key.name);
         if !needs_others && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
@@ -302,8 +319,7 @@ fn strands<'a>(
             Some(**id) != session
                 && state.admit(group, **id, it).is_ok_and(|other| {
                     let name = &other.spec.name;
-                    !disrupted.contains(name)
-                        && !state.fails_health(name)
+                    is_up(name)
                         && state.unheard_session(name).is_none()
                         && !state.is_outsider(group.id, name)
                         && !state.is_flapping_in(group.id, name)
@@ -354,10 +370,10 @@ impl State {
         })
     }
 
-    /// Whether a step was ordered on a node, and the node was not seen back since.
-    pub(crate) fn is_taken_by_step(&self, node: &NodeName) -> bool {
-        let mut steps = (self.running_operations()).flat_map(|(_, it)| it.steps.unsettled());
-        steps.any(|(_, step)| step.node.as_ref() == Some(node))
+    /// The nodes on which a step was ordered, and that were not seen back since.
+    pub(crate) fn taken_nodes(&self) -> impl Iterator<Item = &NodeName> {
+        let steps = (self.running_operations()).flat_map(|(_, it)| it.steps.unsettled());
+        steps.filter_map(|(_, step)| step.node.as_ref())
     }
 
     fn service_label(&self, node: &NodeName) -> Option<&String> {

@@ -143,6 +143,12 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
                 value.unwrap_or("-")
             )
         }
+        Obstacle::PollWouldBlock(group) => format!(
+            "group {group:?} would elect no successor: a contender that must answer its poll is down"
+        ),
+        Obstacle::PollIsDue(group) => {
+            format!("group {group:?} is changing its leader; see `quorate why`")
+        }
         Obstacle::Strands {
             group, needed: 1, ..
         } => format!("group {group:?} would have no other contender"),

@@ -7,7 +7,7 @@ use quorate_types::{
     GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
 };
 
-use super::Operation;
+use super::{Operation, StepPhase};
 use crate::context::Context;
 use crate::groups::group::Group;
 use crate::state::State;
@@ -97,16 +97,17 @@ impl State {
         let mut step = self.step_mut(number, at);
         let (node, drained) = (step.node.clone(), std::mem::take(&mut step.drained));
         let was_cordoned = std::mem::take(&mut step.record.was_cordoned);
+        let is_back = matches!(step.phase, StepPhase::Done | StepPhase::Undone);
         drop(step);
         let Some(node) = node.filter(|_| drained) else {
             return;
         };
-        // Another step may count on this drain, also one that has failed.
+        // Another step may count on this drain, also one that has failed, unless the node is back.
         let heir = self.running_operations().find_map(|(number, operation)| {
             let steps = &operation.steps;
             let (at, _) = steps
                 .under_way()
-                .chain(steps.unsettled())
+                .chain(steps.unsettled().filter(|_| !is_back))
                 .find(|(at, step)| {
                     step.node.as_ref() == Some(&node)
                         && operation.planned_at(*at).after == StepCondition::Drained

@@ -52,12 +52,16 @@ impl State {
         old.is_some() && old == self.session_of(node)
     }
 
-    /// A node's session if it needs keep-alives to count, and after which time. For a new session,
-    /// a passing health command is enough.
+    /// A node's session if it needs keep-alives to count, and after which time.
     pub(super) fn unheard_session(&self, node: &NodeName) -> Option<(SessionId, ClusterTime)> {
-        let (doubt, session) = (self.doubt_of(node)?, self.session_of(node)?);
-        (doubt.old_session == Some(session) || !self.passes_health(node))
-            .then_some((session, doubt.since))
+        Some((self.session_of(node)?, self.doubt_of(node)?.since))
+    }
+
+    /// Whether operations wait for keep-alives of a node's service. Only their planner looks for
+    /// those, so this is false while none runs.
+    #[must_use]
+    pub fn is_unheard(&self, node: &NodeName) -> bool {
+        self.unheard_session(node).is_some() && !self.operations.is_idle()
     }
 
     pub(super) fn unheard_sessions(&self) -> impl Iterator<Item = (SessionId, ClusterTime)> {

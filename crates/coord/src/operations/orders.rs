@@ -258,6 +258,10 @@ impl State {
         Self::done()
     }
 
+    fn is_down(&self, node: &NodeName) -> bool {
+        self.outage_of(node).is_some() || self.is_unheard(node)
+    }
+
     /// Leaves out a step. If its node is down, the operator has decided to go on without the node.
     fn skip_step(
         &mut self,
@@ -269,7 +273,7 @@ impl State {
         validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
         let step = &operation.steps[at as usize];
         let down = match &operation.planned_at(at as usize).on {
-            StepPlace::Node(node) => self.outage_of(node).map(|_| node.clone()),
+            StepPlace::Node(node) => self.is_down(node).then(|| node.clone()),
             StepPlace::Leader(_) => None,
         };
         if matches!(step.phase, StepPhase::Ordered { .. }) || step.is_over() && down.is_none() {
@@ -302,7 +306,7 @@ impl State {
         for (at, step) in operation.steps.iter().enumerate() {
             // A step on a leader is undone by whoever leads then.
             let is_lost = matches!(&operation.planned_at(at).on, StepPlace::Node(node)
-                if operation.progress.excluded.contains(node) && self.outage_of(node).is_some());
+                if operation.progress.excluded.contains(node) && self.is_down(node));
             if step.attempt == 0 || is_lost {
                 self.close_step(cx, number, at, StepPhase::Skipped);
                 continue;

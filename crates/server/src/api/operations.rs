@@ -118,7 +118,9 @@ fn agent_details(state: &State) -> Vec<AgentDetail> {
         };
         let outage = state.outage_of(node);
         let is_present = outage != Some(quorate_coord::Outage::NoAgent);
-        let why = outage.map(|it| it.to_string());
+        let unheard = "its service has not kept a session alive since it last stopped";
+        let why = (outage.map(|it| it.to_string()))
+            .or_else(|| state.is_unheard(node).then(|| unheard.to_owned()));
         AgentDetail::new(
             view,
             is_present,

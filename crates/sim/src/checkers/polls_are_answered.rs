@@ -1,15 +1,13 @@
 //! Under the freshest policy, a poll only elects after all contenders that were asked have
 //! answered, or as many as the policy names (protocol, section 4): a contender without an answer
-//! may have data that nobody else has. After a release at a known position, no answers are needed,
-//! and after any other release the answer of the session that released is enough.
+//! may have data that nobody else has. After a release at a known position, no answers are needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_coord::{Event, State};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    Cause, DirectiveKind, ElectionPolicy, GroupName, Phase, Predecessor, SessionId, SessionKey,
-    TenureId,
+    Cause, DirectiveKind, ElectionPolicy, Phase, Predecessor, SessionKey, TenureId,
 };
 
 use super::{Verdict, Violation};
@@ -21,8 +19,6 @@ pub struct Polls {
     asked: BTreeMap<TenureId, BTreeSet<SessionKey>>,
     /// Contenders that sent an answer.
     answered: BTreeMap<TenureId, BTreeSet<SessionKey>>,
-    /// The session that held each group last, if it released it.
-    released_by: BTreeMap<GroupName, Option<SessionId>>,
     /// How many elections were checked.
     pub checked: u64,
 }
@@ -69,23 +65,11 @@ impl Polls {
                 } => {
                     let asked = self.asked.remove(&tenure.key).unwrap_or_default();
                     let answered = self.answered.remove(&tenure.key).unwrap_or_default();
-                    let released_by = self.released_by.get(&tenure.key.group).copied().flatten();
                     if *cause == Cause::Polled
-                        && !answered.iter().any(|it| Some(it.id) == released_by)
                         && let Some(needed) = needed(entry, &tenure.key, state, asked.len())
                     {
                         self.on_elected(&tenure.key, &asked, &answered, needed)?;
                     }
-                }
-                Event::Transition {
-                    to: Phase::Vacant,
-                    cause,
-                    tenure,
-                    ..
-                } if tenure.activated_at.is_some() => {
-                    let released_by = tenure.holder.filter(|_| *cause == Cause::Released);
-                    self.released_by
-                        .insert(tenure.key.group.clone(), released_by);
                 }
                 _ => {}
             }
@@ -156,7 +140,7 @@ fn is_complete(predecessor: Predecessor) -> bool {
 mod tests {
     use super::*;
 
-    use quorate_types::{Revision, TenureNumber};
+    use quorate_types::{GroupName, Revision, SessionId, TenureNumber};
 
     #[test]
     fn an_election_that_did_not_wait_for_an_answer_is_reported() {

@@ -163,7 +163,7 @@ impl World {
         let gone: Vec<_> = gone.collect();
         // Two operations can each hold a node that the other needs, and lost hosts strand groups.
         let is_led = (self.state.group(&groups()[1])).is_some_and(|it| it.holder().is_some());
-        let is_stranded = self.hosts.len() - gone.len() < 3 || !is_led;
+        let is_stranded = self.hosts.len() - gone.len() < self.answers_min.max(3) || !is_led;
         let is_hopeless = self.ordered.len() > 1 || !gone.is_empty() && is_stranded;
         for node in gone {
             self.exclude(number, node);

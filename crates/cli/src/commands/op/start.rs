@@ -176,7 +176,12 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
     } = request(&client, kind).await?;
     let mut paced = pacing.parse().map_err(Failure::usage)?;
     check_counts(&plan)?;
-    let checked = plans::check(&client, &plan).await;
+    let mut checked = plans::check(&client, &plan).await;
+    if let (Ok(level), Kind::Plan { .. }, Some(prefix)) = (&checked, kind, &paced.covers) {
+        // A misspelt prefix would guard nothing.
+        let level = *level;
+        checked = plans::groups(&client, prefix).await.map(|_| level);
+    }
     if dry_run {
         // A file can be looked at without servers.
         match checked {
@@ -185,14 +190,6 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
             Ok(_) => {}
         }
         return preview(context, &plan, &pacing);
-    }
-    if let Some(prefix) = paced
-        .covers
-        .as_ref()
-        .filter(|_| matches!(kind, Kind::Plan { .. }))
-    {
-        // A misspelt prefix would guard nothing.
-        plans::groups(&client, prefix).await?;
     }
     if checked?.0 < 3 {
         paced.covers = None;

@@ -79,21 +79,17 @@ fn service_that_crashes_after_each_start_is_not_back() {
 }
 
 #[test]
-fn service_that_crashed_counts_until_it_has_run_for_a_while_or_is_healthy() {
-    for has_health in [false, true] {
-        let mut store = Store::new();
-        let ttl_ms = store.world.state.session(store.nodes[2].id).unwrap().ttl_ms;
-        store.restart_service(2);
-        store.world.silent.clear();
-        let number = store.start(plan(vec![vec![restart("n1")], vec![restart("n3")]]));
-        store.world.advance(2 * ttl_ms);
-        assert!(store.waits(number, 0).contains("not kept a session alive"));
-        match has_health {
-            true => store.set_health(2, NodeHealth::Passing),
-            false => drop(store.world.advance(ttl_ms)),
-        }
-        assert_eq!(store.finish(), 0);
-    }
+fn service_that_crashed_counts_until_it_has_run_for_a_while_although_it_looks_healthy() {
+    let mut store = Store::new();
+    let ttl_ms = store.world.state.session(store.nodes[2].id).unwrap().ttl_ms;
+    store.restart_service(2);
+    store.world.silent.clear();
+    store.set_health(2, NodeHealth::Passing);
+    let number = store.start(plan(vec![vec![restart("n1")], vec![restart("n3")]]));
+    store.world.advance(2 * ttl_ms);
+    assert!(store.waits(number, 0).contains("not kept a session alive"));
+    store.world.advance(ttl_ms);
+    assert_eq!(store.finish(), 0);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The poll of a freshest group's handover, while a contender is down.
+//! Steps and the polls of freshest groups exclude each other.
 
 use quorate_types::{ElectionPolicy, GroupSpec, NodeHealth, Position, Report, TransferMode};
 
@@ -10,80 +10,75 @@ impl Store {
         let _ = (self.world).report(self.nodes[at], "f", Report::Polled { position });
     }
 
-    /// n1 has led the group `f`, and has released it to n2 without a position.
-    fn polling(answers_min: Option<u32>) -> Self {
+    /// n1 leads the freshest group `f`.
+    fn with_freshest(answers_min: Option<u32>) -> Self {
         let mut store = Self::new();
         let policy = ElectionPolicy::Freshest { answers_min };
         store.world.create("f", GroupSpec { policy, ..plain() });
         for session in store.nodes.clone() {
             store.world.contend(session, "f");
         }
-        for (at, position) in [(1, 1), (2, 1), (0, 5)] {
+        for (at, position) in [(0, 5), (1, 1), (2, 1)] {
             store.answer(at, position);
         }
         store.world.check("f", Phase::Active, Some(store.nodes[0]));
-        let (group, to, mode) = (group("f"), Some(node("n2")), TransferMode::Handover);
-        done(&store.world.apply(Command::Transfer { group, to, mode }));
-        let released = Report::Released { position: None };
-        store.world.report(store.nodes[0], "f", released).unwrap();
-        store.world.check("f", Phase::Polling, None);
         store
     }
 
-    fn fail_health(&mut self, at: usize) {
-        self.set_health(at, NodeHealth::Failing("down".into()));
+    fn restart_follower(&mut self) -> OperationNumber {
+        let on = StepPlace::Node(node("n3"));
+        self.start(plan(vec![vec![step(
+            on,
+            "restart",
+            StepCondition::Nothing,
+        )]]))
     }
 }
 
 #[test]
-fn old_leaders_answer_stands_for_a_contender_that_is_unhealthy_or_in_a_step() {
-    for (answers_min, is_in_step) in [(None, false), (None, true), (Some(3), true)] {
-        let mut store = Store::polling(answers_min);
-        store.answer(0, 9);
-        store.answer(1, 9);
-        store.world.check("f", Phase::Polling, None);
-        if is_in_step {
-            store.start(plan(vec![vec![restart("n3")]]));
-            store.hand_over();
-        } else {
-            store.fail_health(2);
-        }
-        store.world.check("f", Phase::Active, Some(store.nodes[1]));
+fn leader_keeps_a_group_whose_poll_would_lack_an_answer() {
+    for (answers_min, is_taken) in [(None, false), (Some(3), false), (Some(2), true)] {
+        let mut store = Store::with_freshest(answers_min);
+        store.set_health(2, NodeHealth::Failing("down".into()));
+        store.start(plan(vec![vec![restart("n1")]]));
+        let admission = store.world.state.node(&node("n1")).unwrap().admission;
+        assert_eq!(admission == NodeAdmission::Draining, is_taken);
     }
 }
 
 #[test]
-fn old_leader_that_has_lost_data_stands_for_nobody() {
-    for (old, heir) in [(0, 0), (4, 7)] {
-        let mut store = Store::polling(None);
-        store.fail_health(2);
-        store.answer(0, old);
-        store.answer(1, heir);
-        store.world.check("f", Phase::Polling, None);
-        store.answer(2, 9);
-        store.world.check("f", Phase::Active, Some(store.nodes[2]));
+fn follower_is_not_taken_from_the_start_of_a_handover_to_the_end_of_its_poll() {
+    let mut store = Store::with_freshest(None);
+    let (group, to, mode) = (group("f"), Some(node("n2")), TransferMode::Handover);
+    done(&store.world.apply(Command::Transfer { group, to, mode }));
+    let number = store.restart_follower();
+    let released = Report::Released { position: None };
+    store.world.report(store.nodes[0], "f", released).unwrap();
+    for at in 0..3 {
+        assert!(store.waits(number, 0).contains("changing its leader"));
+        store.answer(at, 9);
     }
-}
-
-#[test]
-fn old_leader_that_has_restarted_stands_for_nobody() {
-    let mut store = Store::polling(None);
-    store.fail_health(2);
-    store.world.expire(&store.nodes[..1]);
-    store.nodes[0] = store.world.open("n1");
-    store.world.contend(store.nodes[0], "f");
-    store.answer(0, 4);
-    store.answer(1, 4);
-    store.world.check("f", Phase::Polling, None);
-}
-
-#[test]
-fn successor_is_waited_for_although_it_is_unhealthy() {
-    let mut store = Store::polling(None);
-    store.fail_health(1);
-    store.fail_health(2);
-    store.answer(0, 9);
-    store.world.check("f", Phase::Polling, None);
-    store.answer(1, 9);
     store.world.check("f", Phase::Active, Some(store.nodes[1]));
+    assert_eq!(store.order().1.step, 0);
+}
+
+#[test]
+fn higher_priority_waits_for_a_follower_that_is_in_a_step_or_unhealthy() {
+    for is_in_step in [true, false] {
+        let mut store = Store::with_freshest(None);
+        match is_in_step {
+            true => drop(store.restart_follower()),
+            false => store.set_health(2, NodeHealth::Failing("down".into())),
+        }
+        store.world.contend_at(store.nodes[1], "f", 9);
+        store.world.advance(60_000);
+        store.world.check("f", Phase::Active, Some(store.nodes[0]));
+        match is_in_step {
+            true => drop(store.report(&store.order(), StepResult::Done)),
+            false => store.set_health(2, NodeHealth::Passing),
+        }
+        store
+            .world
+            .check("f", Phase::Draining, Some(store.nodes[0]));
+    }
 }
