@@ -52,6 +52,8 @@ pub enum OperationActionKind {
     PauseAfterCanary,
     /// Pauses the operation, whose deadline for progress has passed.
     PauseStalled,
+    /// Ends the drain of a step that runs no command, because a group has nobody else to elect.
+    Reopen(u32),
 }
 
 impl OperationAction {
@@ -61,8 +63,8 @@ impl OperationAction {
 
     /// Taking a node or giving it back visits its groups.
     pub(super) fn effort(&self, state: &State) -> usize {
-        use OperationActionKind::{Begin, Finish, HandOver, Order};
-        let (Begin(at) | HandOver(at) | Order(at) | Finish(at)) = self.kind else {
+        use OperationActionKind::{Begin, Finish, HandOver, Order, Reopen};
+        let (Begin(at) | HandOver(at) | Order(at) | Finish(at) | Reopen(at)) = self.kind else {
             return 1;
         };
         let operation = state.operations.operations.get(&self.operation);
@@ -158,6 +160,15 @@ impl State {
                 // No progress: a service that keeps crashing must not renew the deadline.
                 let is_taken = self.note_heard(session, at);
                 cx.changed |= is_taken;
+                return is_taken;
+            }
+            Kind::Reopen(at) => {
+                let step = operation.steps.get(at as usize);
+                let is_taken = step.is_some_and(|it| self.is_drained_in_vain(it));
+                if is_taken {
+                    self.give_back(cx, number, at as usize);
+                    self.touch_operations(cx);
+                }
                 return is_taken;
             }
             Kind::Finish(at) => {

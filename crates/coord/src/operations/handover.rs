@@ -7,7 +7,7 @@ use quorate_types::{
     GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
 };
 
-use super::{Operation, StepPhase};
+use super::{Operation, Step, StepPhase};
 use crate::context::Context;
 use crate::groups::group::Group;
 use crate::state::State;
@@ -92,6 +92,15 @@ impl State {
             && node.is_some_and(|it| it.admission != NodeAdmission::Draining)
     }
 
+    /// Whether a step keeps its node drained between commands, while one of its groups is vacant.
+    pub(super) fn is_drained_in_vain(&self, step: &Step) -> bool {
+        let session = step.node.as_ref().and_then(|it| self.session_of(it));
+        let mut groups = session.into_iter().flat_map(|it| self.groups_contended(it));
+        step.drained
+            && matches!(step.phase, StepPhase::Waiting | StepPhase::Returning)
+            && groups.any(|it| it.phase == Phase::Vacant)
+    }
+
     /// Ends the drain of a step's node, if the step began it.
     pub(super) fn give_back(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) {
         let mut step = self.step_mut(number, at);
@@ -103,16 +112,19 @@ impl State {
             return;
         };
         // Another step may count on this drain, also one that has failed, unless the node is back.
-        let heir = self.running_operations().find_map(|(number, operation)| {
-            let steps = &operation.steps;
-            let (at, _) = steps
+        let heir = self.running_operations().find_map(|(other, operation)| {
+            let failed = (operation.steps.unsettled())
+                .filter(|(_, it)| it.phase == StepPhase::Failed && !is_back);
+            let (place, _) = operation
+                .steps
                 .under_way()
-                .chain(steps.unsettled().filter(|_| !is_back))
-                .find(|(at, step)| {
-                    step.node.as_ref() == Some(&node)
-                        && operation.planned_at(*at).after == StepCondition::Drained
+                .chain(failed)
+                .find(|(place, step)| {
+                    (other, *place) != (number, at)
+                        && step.node.as_ref() == Some(&node)
+                        && operation.planned_at(*place).after == StepCondition::Drained
                 })?;
-            Some((number, at))
+            Some((other, place))
         });
         match heir.filter(|_| self.has_planners()) {
             Some((number, at)) => {
