@@ -94,6 +94,10 @@ fn a_retry_runs_the_command_again_although_the_node_is_well_after_a_rollback() {
     host.agent.kill();
     host.cluster.run(&["op", "retry", "1"]).ok();
     host.agent = spawn(&host.cluster);
+    // If the retry was ordered to the dead agent, the new one cannot tell it from a lost report.
+    if host.watch().out.contains("may or may not") {
+        host.cluster.run(&["op", "retry", "1"]).ok();
+    }
     host.watch().ok();
     assert_eq!(host.lines("ran").len(), 2);
 }

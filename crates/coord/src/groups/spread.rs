@@ -227,6 +227,12 @@ impl State {
         self.rebalance_leaders();
     }
 
+    /// Looks again for voluntary handovers that waited for a step. Its node may contend nowhere.
+    pub(crate) fn reconsider_handovers(&mut self) {
+        self.groups.sweep.start();
+        self.rebalance_leaders();
+    }
+
     /// The number of voluntary handovers under way.
     #[must_use]
     pub fn spreading(&self) -> usize {

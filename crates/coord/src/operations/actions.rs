@@ -415,11 +415,11 @@ impl State {
             self.note_stopping(number, at, self.session(agent).map_or(0, |it| it.ttl_ms));
         }
         let mut step = self.step_mut(number, at);
-        let taken = step.node.clone().filter(|_| step.record.is_unsettled);
+        let was_taken = step.record.is_unsettled;
         (step.phase, step.record.is_unsettled) = (phase, false);
         drop(step);
-        if let Some(node) = taken {
-            self.reconsider_node(cx, &node);
+        if was_taken {
+            self.reconsider_handovers();
         }
         self.give_back(cx, number, at);
     }

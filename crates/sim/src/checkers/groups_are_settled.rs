@@ -4,7 +4,9 @@
 
 use quorate_coord::{Event, Group, Node, State, TenureOf};
 use quorate_replica::AppliedEntry;
-use quorate_types::{Cause, ClusterTime, FeatureLevel, GroupKey, GroupSpec, Phase, SessionId};
+use quorate_types::{
+    Cause, ClusterTime, ElectionPolicy, FeatureLevel, GroupKey, GroupSpec, Phase, SessionId,
+};
 
 use super::best_contender_leads::{eligible, surely_eligible};
 use super::{Verdict, Violation};
@@ -155,6 +157,7 @@ fn undone(
         Phase::Active if can_follow && pending.is_some_and(|p| p.not_before <= now) => {
             Some("should change hands, and has a possible successor")
         }
+        Phase::Active if may_await_step(group, state) => None,
         Phase::Active if may_grant && pending.is_none() && group.calm_until <= now => {
             let led = holder.and_then(|holder| group.contenders.get(&holder));
             let better = group
@@ -202,4 +205,12 @@ fn violation(entry: &AppliedEntry, key: &GroupKey, what: &str) -> Violation {
         guarantee: "9: what can be done for a group is done at once, within the deadlines and cool-downs of its spec",
         what: format!("entry {}: {key:?} {what}", entry.index),
     }
+}
+
+/// Whether a voluntary handover may wait, because a step may have stopped a node that its poll
+/// needs (docs/operations.md#the-budget).
+pub(super) fn may_await_step(group: &Group, state: &State) -> bool {
+    let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
+    matches!(group.spec.policy, ElectionPolicy::Freshest { .. })
+        && steps.any(|it| it.attempt > 0 && !it.is_over())
 }

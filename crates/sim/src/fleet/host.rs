@@ -314,7 +314,9 @@ impl World {
                 format!("{order:?} stops n{at} while {down:?} are down"),
             );
         }
-        if ordered.drains && self.leads(at, &[]) {
+        // A node that had no session when its step was ordered is not drained.
+        let had_session = (self.hosts[at].session).is_some_and(|it| it.created.0 < order.token.0);
+        if ordered.drains && had_session && self.leads(at, &[]) {
             return broken(
                 "steps_spare_leaders",
                 format!("{order:?} stops n{at}, which leads"),
