@@ -126,7 +126,8 @@ impl Step<'_> {
         drop(self.lock().await?);
         self.timeout_at = boot_time() + recipe.timeout();
         if words.is_empty() {
-            // Only a step with an entry has its log pruned. An `undo` that is added later must run.
+            // Pruning finds logs by their journal entries, so write one. It says `Failed`, so that
+            // an `undo` added to the file later still runs.
             self.record(Fate::Failed);
             // There is no `undo` to run, but the aborted command may have left the node down.
             return self.await_check().await;

@@ -57,7 +57,8 @@ struct World {
     /// How the servers can learn of a service's failure. At least one is true.
     has_sessions: bool,
     has_health: bool,
-    /// Sessions belong to sidecars, which outlive their services but then cannot answer polls.
+    /// A separate process, like `quorate contend`, holds each session. It keeps the session while
+    /// its service is down, but cannot answer polls then.
     /// Only steps stop services in such a run, so every group must keep a leader.
     has_sidecars: bool,
     /// The answers that the freshest group demands; 1 stands for the default.

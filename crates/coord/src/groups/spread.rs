@@ -227,7 +227,8 @@ impl State {
         self.rebalance_leaders();
     }
 
-    /// Looks again for voluntary handovers that waited for a step. Its node may contend nowhere.
+    /// Retries voluntary handovers that waited for a step. It visits all waiting groups, because
+    /// the step's node may have left the ones that it held back.
     pub(crate) fn reconsider_handovers(&mut self) {
         self.groups.sweep.start();
         self.rebalance_leaders();

@@ -297,7 +297,8 @@ fn strands<'a>(
         .flat_map(|it| state.groups_contended(it))
         .chain(state.shards_with_member(node));
     groups.find_map(|group| {
-        // Steps and polls exclude each other. `poll_would_wait` is the other half of that rule.
+        // Keep steps from blocking a poll. `poll_would_wait` holds voluntary handovers back in
+        // turn.
         if group.is_freshest() && !state.has_replica_set(group.id) {
             let is_changing =
                 group.pending.is_some() || matches!(group.phase, Phase::Revoking | Phase::Polling);

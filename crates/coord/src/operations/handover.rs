@@ -92,7 +92,8 @@ impl State {
             && node.is_some_and(|it| it.admission != NodeAdmission::Draining)
     }
 
-    /// Whether a step keeps its node drained between commands, while one of its groups is vacant.
+    /// Whether a step that runs no command keeps its node drained, although a group in which the
+    /// node contends has no leader.
     pub(super) fn is_drained_in_vain(&self, step: &Step) -> bool {
         let session = step.node.as_ref().and_then(|it| self.session_of(it));
         let mut groups = session.into_iter().flat_map(|it| self.groups_contended(it));

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Step, StepPhase};
 use crate::state::State;
 
-/// After a stop that no step caused, a service must keep a session alive this many TTLs later.
+/// A service that stops outside a step counts as unavailable for at least this many TTLs.
 const STEADY_TTLS: u64 = 3;
 
 /// A service has stopped, or a step may have stopped it. Keep-alives end the doubt.
@@ -37,7 +37,7 @@ impl State {
         }
     }
 
-    /// A service's session with this TTL is ending.
+    /// Call it when a service's session ends. `ttl_ms` is the TTL of that session.
     pub(super) fn note_service_stopped(&mut self, node: &NodeName, ttl_ms: u64) {
         let wait_ms = match self.is_restarting(node) {
             true => 0,

@@ -180,7 +180,8 @@ impl World {
 
     fn follow_directives(&mut self, session: SessionKey, is_up: bool) {
         let standing = self.state.standing(session.id).expect("a live session");
-        // A slow handover leaves time for another host to fail, and a slow answer for a step.
+        // Release and answer late, so that failures and steps can happen during handovers and
+        // polls.
         let releases = self.random.u8(..12) == 0;
         let answers = self.now_ms.is_multiple_of(3 * TICK_MS);
         let mut reports = Vec::new();

@@ -52,7 +52,7 @@ impl World {
 
     fn start_operation(&mut self) {
         let (mut kind, zone) = (self.random.u8(..4), self.random.choice(["a", "b", ""]));
-        // A restart without a drain may stop a leader.
+        // Runs with sidecars must always have a leader, so their restarts drain first.
         kind += u8::from(kind == 1 && self.has_sidecars);
         let group = groups()[0].clone();
         let hosts = self
@@ -134,7 +134,7 @@ impl World {
     fn meddle(&mut self, number: OperationNumber, operation: &Operation) {
         let at = self.random.usize(..operation.steps.len());
         let node = node_of(operation.plan.steps().nth(at).expect("one of its steps")).clone();
-        // A node whose step is dropped may be elected before its health shows that it is down.
+        // With sidecars, never cancel, exclude or skip: a stopped node could then be elected.
         match self
             .random
             .u8(if self.has_sidecars { 3..12 } else { 0..12 })
