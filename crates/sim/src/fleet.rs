@@ -10,7 +10,9 @@ mod operator;
 use std::collections::{BTreeMap, VecDeque};
 
 use fastrand::Rng;
-use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, Outcome, PlanInput, RequestKey, State};
+use quorate_coord::{
+    Command, Envelope, FEATURE_LEVEL_MAX, Group, Outcome, PlanInput, RequestKey, State,
+};
 use quorate_types::{
     ClusterTime, ContractVersion, ElectionPolicy, GroupName, GroupSpec, OperationNumber, Principal,
     SessionId, SessionKey, Term, TraceId, WallTime,
@@ -26,11 +28,13 @@ const TTL_MS: u64 = 1_000;
 const FAULTY_MS: u64 = 60_000;
 /// How long operations may take to end after the faults. The operator acts only on paused ones.
 const CALM_MS: u64 = 600_000;
+/// How long handovers that had to wait may take after the last operation.
+const REST_MS: u64 = 60_000;
 /// The longest handover that hosts which answer can cause.
 const LEADERLESS_MS_MAX: u64 = 1_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 10] = [
+pub const EXPECTED: [&str; 12] = [
     "services stopped by steps",
     "services stopped beside a failed one",
     "services stopped by an undo",
@@ -40,7 +44,9 @@ pub const EXPECTED: [&str; 10] = [
     "pauses without progress",
     "nodes excluded",
     "sessions of crashing services",
-    "polls beside a stopped contender",
+    "followers that lag",
+    "followers that fail before a handover",
+    "cancels during a handover",
 ];
 
 struct World {
@@ -59,12 +65,14 @@ struct World {
     has_health: bool,
     /// A separate process, like `quorate contend`, holds each session. It keeps the session while
     /// its service is down, but cannot answer polls then.
-    /// Only steps stop services in such a run, so every group must keep a leader.
+    /// Leaders never fail in such a run, so every group must keep one.
     has_sidecars: bool,
     /// The answers that the freshest group demands; 1 stands for the default.
     answers_min: usize,
     /// When the freshest group last had a leader.
     led_ms: u64,
+    /// Whether the operator's own transfer of the freshest group may be pending.
+    has_transfer: bool,
     ordered: BTreeMap<OperationNumber, Ordered>,
     counts: Counts,
     traces: bool,
@@ -95,6 +103,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         has_sidecars: signs == 3 && random.bool(),
         answers_min: 1,
         led_ms: 0,
+        has_transfer: false,
         random,
         now_ms: 0,
         state: State::new(),
@@ -115,6 +124,7 @@ impl World {
         let level = FEATURE_LEVEL_MAX;
         let spec = GroupSpec {
             minimum_tenure_ms: 200,
+            handover_deadline_ms: 4_000,
             ..GroupSpec::default()
         };
         let mut groups = groups().map(|name| (name, spec.clone())).to_vec();
@@ -129,6 +139,7 @@ impl World {
         ] {
             self.apply(command).expect("a valid command");
         }
+        let mut busy_ms = 0;
         while self.now_ms < FAULTY_MS + CALM_MS {
             self.now_ms += TICK_MS;
             self.tick_backbone();
@@ -137,8 +148,12 @@ impl World {
             }
             self.tick_operator()?;
             self.check_leader()?;
-            if self.is_calm() && self.ordered.is_empty() {
+            if !self.is_calm() || !self.ordered.is_empty() {
+                busy_ms = self.now_ms;
+            } else if !self.has_sidecars || self.is_at_rest() {
                 return self.check_admissions();
+            } else if self.now_ms > busy_ms + REST_MS {
+                return broken("handovers_resume", format!("{:?}", self.freshest()));
             }
         }
         let left: Vec<_> = self
@@ -149,9 +164,17 @@ impl World {
         broken("operations_end", format!("not over: {left:?}"))
     }
 
+    fn freshest(&self) -> &Group {
+        self.state.group(&groups()[1]).expect("it was created")
+    }
+
+    /// Whether the host of the highest priority leads the freshest group, and is to stay.
+    fn is_at_rest(&self) -> bool {
+        self.freshest().pending.is_none() && self.leads(0, &[groups()[1].to_string()])
+    }
+
     fn check_leader(&mut self) -> Verdict {
-        let group = self.state.group(&groups()[1]).expect("it was created");
-        if !self.has_sidecars || group.holder().is_some() {
+        if !self.has_sidecars || self.freshest().holder().is_some() {
             self.led_ms = self.now_ms;
         } else if self.now_ms > self.led_ms + LEADERLESS_MS_MAX {
             let what = format!("no leader since {} ms", self.led_ms);

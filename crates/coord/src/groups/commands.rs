@@ -369,5 +369,6 @@ impl State {
             self.leave_aside(cx, id, key.id, Cause::Withdrawn);
         }
         self.drop_contender(id, key.id);
+        self.reconsider_poll(cx, id);
     }
 }

@@ -1,6 +1,6 @@
 //! Handovers: choosing the successor, draining, calling off, and electing it on the release.
 
-use quorate_types::{Cause, DirectiveKind, GroupSpec, NodeName, Phase, SessionId};
+use quorate_types::{Cause, DirectiveKind, GroupSpec, NodeAdmission, NodeName, Phase, SessionId};
 
 use crate::context::Context;
 use crate::groups::GroupId;
@@ -35,9 +35,21 @@ impl State {
         let Some(pending) = &group.pending else {
             return self.settle_outranked(id);
         };
+        // The drain has ended while the node held no tenure, and a poll has elected it again.
+        let from = pending.from.as_ref().and_then(|it| self.node(it));
+        if self.has_planners()
+            && pending.kind == PendingKind::NodeDrain
+            && from.is_some_and(|it| it.admission == NodeAdmission::Open)
+        {
+            return self.call_off(cx, id);
+        }
         if pending.not_before > now {
             let wake = Some(pending.not_before);
             return self.set_wake(id, wake);
+        }
+        if !group.holder_withdraws() && self.poll_would_wait(group) {
+            // Too many things can end this wait to have each of them wake the group.
+            return self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
         }
         let kind = pending.kind;
         match self.choose(group, group.is_prepared_for(), group.holder()) {
@@ -199,6 +211,10 @@ impl State {
             .is_some_and(|p| p.kind == PendingKind::Spread);
         // It would be ordered again at once.
         let merges = self.merges(id);
+        // A drain asks for no handover while a transfer is pending.
+        let node = tenure.node.as_ref().and_then(|it| self.node(it));
+        let is_drained =
+            self.has_planners() && node.is_some_and(|it| it.admission == NodeAdmission::Draining);
         self.transition(cx, id, Phase::Active, cause, |group| {
             let pause = retry_pause_ms(&group.spec);
             // No voluntary handover right after a failed attempt, or leadership would oscillate.
@@ -210,7 +226,7 @@ impl State {
             let is_kept = |kind| match kind {
                 PendingKind::NodeDrain | PendingKind::Withdrawal => retry != Retry::Never,
                 PendingKind::Transfer => {
-                    retry == Retry::WhenPossible || merges && retry == Retry::Later
+                    retry == Retry::WhenPossible || (merges || is_drained) && retry == Retry::Later
                 }
                 PendingKind::Spread => false,
             };

@@ -159,6 +159,16 @@ impl State {
         self.call_off(cx, id);
     }
 
+    /// Calls off a transfer that only asks for another leader than `node`.
+    pub(crate) fn call_off_transfer(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
+        let is_meant = |it: &Pending| {
+            it.kind == PendingKind::Transfer && it.to.is_none() && it.from.as_ref() == Some(node)
+        };
+        if self.by_id(id).pending.as_deref().is_some_and(is_meant) {
+            self.call_off(cx, id);
+        }
+    }
+
     /// Keeps a node that was about to leave a shard.
     pub(crate) fn keep_contender(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
         let Some((session, withdraws)) = self.standing_for(id, node) else {

@@ -39,6 +39,7 @@ impl State {
                 .is_some_and(|group| group.contenders.contains_key(&session))
             {
                 self.change(id, |group| group.remove_contender(session));
+                self.reconsider_poll(cx, id);
             }
         }
         cx.changed |= !seat.contending.is_empty();

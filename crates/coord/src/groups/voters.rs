@@ -4,6 +4,7 @@
 //! Shards know their replicas (`shards/sets.rs`). For other groups the voters are inferred from who
 //! contended, since released nodes say nothing else.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::group::Group;
 use super::{GroupId, GroupStore};
+use crate::context::Context;
 use crate::state::State;
 
 /// A node that left this long before a tenure ended is no longer waited for.
@@ -48,9 +50,13 @@ impl PollMemory {
     /// The nodes that may have the last leader's writes.
     pub(super) fn voters(&self) -> Vec<NodeName> {
         let end = self.voters.iter().map(|voter| voter.seen_at).max();
-        let is_recent = |voter: &&Voter| Some(voter.seen_at.plus_ms(VOTER_AWAY_MS)) >= end;
-        let recent = self.voters.iter().filter(is_recent);
-        recent.map(|voter| voter.node.clone()).collect()
+        self.voters_at(end.unwrap_or_default()).cloned().collect()
+    }
+
+    /// The recorded nodes that would be voters if the tenure ended at `end`.
+    fn voters_at(&self, end: ClusterTime) -> impl Iterator<Item = &NodeName> {
+        let is_recent = move |voter: &&Voter| voter.seen_at.plus_ms(VOTER_AWAY_MS) >= end;
+        self.voters.iter().filter(is_recent).map(|it| &it.node)
     }
 
     /// Whether a node that may have the last leader's writes is missing from the voters.
@@ -99,36 +105,47 @@ impl GroupStore {
 }
 
 impl State {
-    /// Whether a poll of a group without a replica set would get its answers from the contenders
-    /// that are up.
-    pub(crate) fn could_poll(&self, group: &Group, is_up: impl Fn(&NodeName) -> bool) -> bool {
-        let sessions = group.contenders.keys();
-        let nodes = sessions.filter_map(|it| self.session(*it)?.node.as_ref());
-        let up = nodes.filter(|it| is_up(it)).count();
-        let voters = self.poll_memory(group.id).map_or(0, |it| it.voters().len());
-        match group.spec.policy {
-            ElectionPolicy::Priority => true,
+    /// Whether a group's leader has to stay, because the poll for its successor would lack answers.
+    /// Only agents tell which nodes can answer, so a group without any never waits.
+    #[must_use]
+    pub fn poll_would_wait(&self, group: &Group) -> bool {
+        if !self.has_inferred_voters(group) {
+            return false;
+        }
+        let nodes = || {
+            let sessions = group.contenders.keys();
+            sessions.filter_map(|it| self.session(*it)?.node.as_ref())
+        };
+        let voters = self.poll_memory(group.id).into_iter();
+        let voters = voters.flat_map(|it| it.voters_at(self.cluster_time));
+        let voters: BTreeSet<_> = nodes().chain(voters).collect();
+        if !voters.iter().any(|it| self.knows_agent(it)) {
+            return false;
+        }
+        // If the leader cannot answer, keeping it gains nothing.
+        let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
+        let answers =
+            |it: &NodeName| Some(it) == leader || !self.fails_health(it) && !self.is_taken(it);
+        let needed = match group.spec.policy {
             ElectionPolicy::Freshest {
-                answers_min: Some(answers),
-            } => up >= answers as usize,
-            ElectionPolicy::Freshest { answers_min: None } => {
-                up == group.contenders.len() && up >= voters.div_ceil(2)
-            }
+                answers_min: Some(needed),
+            } => needed as usize,
+            _ => voters.len().div_ceil(2),
+        };
+        // Even with enough answers, a poll waits for all if the others lag behind the leader.
+        group.contenders.len() < needed || !nodes().all(answers)
+    }
+
+    /// A contender has left, for which a handover may have waited.
+    pub(super) fn reconsider_poll(&self, cx: &mut Context<'_>, id: GroupId) {
+        if self.groups.derived.wanting.contains(id) && self.has_inferred_voters(self.by_id(id)) {
+            cx.dirty.insert(id);
         }
     }
 
-    /// Whether a voluntary handover has to wait, because its poll would: a step has taken a node
-    /// that must answer, or such a node is unhealthy.
-    pub(super) fn poll_would_wait(&self, group: &Group) -> bool {
-        if !self.has_planners() || !group.is_freshest() || self.has_replica_set(group.id) {
-            return false;
-        }
-        let is_down =
-            |node: &NodeName| self.fails_health(node) || self.taken_nodes().any(|it| it == node);
-        let mut nodes = (group.contenders.keys()).filter_map(|it| self.session(*it)?.node.as_ref());
-        // A node that a step has taken may have stopped contending.
-        (self.taken_nodes().next().is_some() || nodes.any(is_down))
-            && !self.could_poll(group, |it| !is_down(it))
+    /// Whether a group polls, and has no replica set that says whom.
+    pub(crate) fn has_inferred_voters(&self, group: &Group) -> bool {
+        self.has_planners() && group.is_freshest() && !self.has_replica_set(group.id)
     }
 
     pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {

@@ -83,6 +83,10 @@ impl State {
         (known.expects_session && self.session_of(node).is_none()).then_some(Outage::NoSession)
     }
 
+    pub(crate) fn knows_agent(&self, node: &NodeName) -> bool {
+        self.operations.known_agents.contains_key(node)
+    }
+
     /// Whether the last result of a node's health command is a failure.
     pub(crate) fn fails_health(&self, node: &NodeName) -> bool {
         let known = self.operations.known_agents.get(node);
@@ -222,10 +226,12 @@ impl State {
         if self.fails_health(node) {
             self.reconsider_node(cx, node);
         }
+        // A step must not end as done because of a killed process's session.
+        let is_taken = self.is_taken(node);
         let store = Arc::make_mut(&mut self.operations);
         if store.agents.contains_key(node) {
             let known = &mut store.known_agents[node];
-            (known.expects_session, known.doubt) = (false, None);
+            (known.expects_session, known.doubt) = (false, known.doubt.filter(|_| is_taken));
         } else {
             store.known_agents.remove(node);
         }

@@ -5,12 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{
-    GroupName, NodeHealth, NodeName, OperationNumber, OperationStep, Phase, StepCondition,
+    Cause, GroupName, NodeHealth, NodeName, OperationNumber, OperationStep, Phase, StepCondition,
     StepPlace,
 };
 
 use super::agents::Outage;
-use super::{Operation, StepPhase};
+use super::{Operation, Step, StepPhase};
+use crate::groups::group::Group;
 use crate::state::State;
 
 /// Nodes with the same value of this label count against each other's operations.
@@ -84,11 +85,10 @@ impl<'a> Claims<'a> {
                 .chain(operation.steps.unsettled())
             {
                 let Some(node) = &step.node else { continue };
-                let has_failed = step.phase == StepPhase::Failed || step.record.had_failed;
                 if step.is_under_way() && (gate == Gate::Begin || step.phase != StepPhase::Clearing)
                 {
                     claims.busy.insert(node, number);
-                } else if step.record.is_unsettled && !(has_failed && state.passes_health(node)) {
+                } else if state.keeps_node(step) {
                     claims.unsettled.insert(node, number);
                 } else {
                     continue;
@@ -191,7 +191,7 @@ pub(super) struct DisruptionBudget<'a> {
     /// Nodes whose service has lost its session, even if this operation does not count them.
     absent: Vec<&'a NodeName>,
     /// Results of `strands`, which visits all groups of a node. The borrowed state cannot change.
-    stranded: BTreeMap<(&'a NodeName, bool), Option<Obstacle<'a>>>,
+    stranded: BTreeMap<(&'a NodeName, Needs), Option<Obstacle<'a>>>,
 }
 
 impl<'a> DisruptionBudget<'a> {
@@ -228,9 +228,13 @@ impl<'a> DisruptionBudget<'a> {
     /// Whether only failing health commands of others keep a node, and no group needs it meanwhile.
     pub(super) fn awaits_only_health(&self, node: &'a NodeName) -> bool {
         let mut others = self.unavailable().iter().filter(|(it, _)| **it != node);
+        let needs = Needs {
+            others: true,
+            deposes: false,
+        };
         self.own.allow(node).is_err()
             && others.all(|(_, why)| matches!(why, Unavailable::Down(Outage::Unhealthy(_))))
-            && strands(self.state, node, true, &self.claims.disrupted).is_none()
+            && strands(self.state, node, needs, &self.claims.disrupted).is_none()
     }
 
     /// The node on which a step may begin, or why it may not.
@@ -269,11 +273,21 @@ impl<'a> DisruptionBudget<'a> {
         };
         let is_alone = self.own.unavailable.keys().all(|it| *it == node)
             && disrupted.iter().chain(&self.absent).all(is_unrelated);
-        let needs_others = planned.after != StepCondition::Nothing || !is_alone;
+        let needs = Needs {
+            others: planned.after != StepCondition::Nothing || !is_alone,
+            deposes: may_restart(planned),
+        };
+        if let StepCondition::Follows(name) = &planned.after
+            && state
+                .group(name)
+                .is_some_and(|it| is_stuck_with(state, it, node))
+        {
+            return Err(Obstacle::PollWouldBlock(name));
+        }
         let stranded = self
             .stranded
-            .entry((node, needs_others))
-            .or_insert_with(|| strands(state, node, needs_others, disrupted));
+            .entry((node, needs))
+            .or_insert_with(|| strands(state, node, needs, disrupted));
         stranded.map_or(Ok(node), Err)
     }
 }
@@ -284,10 +298,43 @@ pub(super) fn may_restart(planned: &OperationStep) -> bool {
     matches!(planned.on, StepPlace::Node(_)) && !matches!(planned.after, StepCondition::Follows(_))
 }
 
+/// What a step asks of its node's groups.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Needs {
+    /// Other contenders, even where the node is the only one.
+    others: bool,
+    /// It ends all the node's tenures.
+    deposes: bool,
+}
+
+/// Whether a node leads a group that it cannot hand over yet.
+fn is_stuck_with(state: &State, group: &Group, node: &NodeName) -> bool {
+    group.holder().is_some()
+        && group.holder() == state.session_of(node)
+        && state.poll_would_wait(group)
+}
+
+/// Whether a poll waits for a node's answer, or is about to. Steps keep clear of such a node, and
+/// `poll_would_wait` keeps handovers clear of steps.
+fn poll_needs(state: &State, group: &Group, node: &NodeName) -> bool {
+    let is_due = matches!(
+        group.phase,
+        Phase::Draining | Phase::Revoking | Phase::Polling
+    );
+    // An unhealthy node may only lag, and answer. If it has missed a round, a step may mend it.
+    let is_stuck = group.phase == Phase::Polling
+        && group
+            .history
+            .last()
+            .is_some_and(|it| it.cause == Cause::Overdue && it.node.is_none());
+    let may_mend = is_stuck && (state.fails_health(node) || state.is_taken(node));
+    is_due && state.has_inferred_voters(group) && !may_mend
+}
+
 fn strands<'a>(
     state: &'a State,
     node: &'a NodeName,
-    needs_others: bool,
+    needs: Needs,
     disrupted: &BTreeSet<&NodeName>,
 ) -> Option<Obstacle<'a>> {
     let session = state.session_of(node);
@@ -297,22 +344,15 @@ fn strands<'a>(
         .flat_map(|it| state.groups_contended(it))
         .chain(state.shards_with_member(node));
     groups.find_map(|group| {
-        // Keep steps from blocking a poll. `poll_would_wait` holds voluntary handovers back in
-        // turn.
-        if group.is_freshest() && !state.has_replica_set(group.id) {
-            let is_changing =
-                group.pending.is_some() || matches!(group.phase, Phase::Revoking | Phase::Polling);
-            if session.is_some() && group.holder() == session {
-                if !state.could_poll(group, |it| it == node || is_up(it)) {
-                    return Some(Obstacle::PollWouldBlock(&group.key.name));
-                }
-            } else if is_changing && is_up(node) {
-                return Some(Obstacle::PollIsDue(&group.key.name));
-            }
+        if poll_needs(state, group, node) {
+            return Some(Obstacle::PollIsDue(&group.key.name));
+        }
+        if needs.deposes && is_stuck_with(state, group, node) {
+            return Some(Obstacle::PollWouldBlock(&group.key.name));
         }
         // Without a handover, the only copy of something may be restarted in place.
         let shard = state.shard(&group.key.name);
-        if !needs_others && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
+        if !needs.others && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
             return None;
         }
         let needed = state.others_needed(&group.key.name);
@@ -371,10 +411,17 @@ impl State {
         })
     }
 
-    /// The nodes on which a step was ordered, and that were not seen back since.
-    pub(crate) fn taken_nodes(&self) -> impl Iterator<Item = &NodeName> {
-        let steps = (self.running_operations()).flat_map(|(_, it)| it.steps.unsettled());
-        steps.filter_map(|(_, step)| step.node.as_ref())
+    /// Whether a step was ordered on its node, which was not seen back since.
+    fn keeps_node(&self, step: &Step) -> bool {
+        let has_failed = step.phase == StepPhase::Failed || step.record.had_failed;
+        let has_recovered = |node| has_failed && self.passes_health(node);
+        step.record.is_unsettled && step.node.as_ref().is_some_and(|it| !has_recovered(it))
+    }
+
+    /// Whether a step may keep a node from answering polls. Even a compaction can.
+    pub(crate) fn is_taken(&self, node: &NodeName) -> bool {
+        let mut steps = (self.running_operations()).flat_map(|(_, it)| it.steps.unsettled());
+        steps.any(|(_, it)| it.node.as_ref() == Some(node) && self.keeps_node(it))
     }
 
     fn service_label(&self, node: &NodeName) -> Option<&String> {

@@ -42,6 +42,7 @@ impl State {
                 let is_done = |node| self.has_handed_over(&planned.after, node);
                 Some(match budget.admit(planned) {
                     Err(it) if step.node.as_ref().is_some_and(is_done) => explain_obstacle(it, budget),
+                    Err(it @ Obstacle::PollWouldBlock(_)) => explain_obstacle(it, budget),
                     _ => "its node hands over what it leads".into(),
                 })
             }
@@ -144,7 +145,7 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
             )
         }
         Obstacle::PollWouldBlock(group) => format!(
-            "group {group:?} would elect no successor: a contender that must answer its poll is down"
+            "group {group:?} would elect no successor: a node that must answer its poll is away, unhealthy or in a step"
         ),
         Obstacle::PollIsDue(group) => {
             format!("group {group:?} is changing its leader; see `quorate why`")

@@ -9,7 +9,7 @@ use quorate_types::{
 
 use super::{Operation, Step, StepPhase};
 use crate::context::Context;
-use crate::groups::group::Group;
+use crate::groups::group::{Group, Pending, PendingKind};
 use crate::state::State;
 
 impl State {
@@ -39,7 +39,10 @@ impl State {
                 }
             }
             StepCondition::Follows(group) => {
-                if self.held_by(&group, node).is_some() {
+                // An operator's order stays as it is.
+                let is_asked = |it: &Pending| it.kind != PendingKind::Spread;
+                let held = self.held_by(&group, node);
+                if held.is_some_and(|it| !it.pending.as_deref().is_some_and(is_asked)) {
                     // A group that cannot move keeps the step waiting.
                     let _ = self.transfer(cx, &group, None, TransferMode::Handover);
                 }
@@ -168,7 +171,8 @@ impl State {
         self.operations.barred.get(node) == Some(group)
     }
 
-    /// Derives the bars from the steps, and has the groups whose bars changed settled.
+    /// Derives the bars from the steps, and has the groups whose bars changed settled. A step's
+    /// handover ends with its bar.
     pub(super) fn update_bars(&mut self, cx: &mut Context<'_>) {
         let mut barred = BTreeMap::new();
         for (_, operation) in self.running_operations() {
@@ -182,7 +186,19 @@ impl State {
             let groups = barred.values().chain(self.operations.barred.values());
             cx.dirty
                 .extend(groups.filter_map(|name| self.group_id(name)));
-            Arc::make_mut(&mut self.operations).barred = barred;
+            let before = std::mem::replace(&mut Arc::make_mut(&mut self.operations).barred, barred);
+            for (node, group) in before {
+                // A cordoned node that leads only for its data still hands over.
+                let is_open =
+                    (self.node(&node)).is_some_and(|it| it.admission != NodeAdmission::Cordoned);
+                if let Some(id) = self
+                    .group_id(&group)
+                    .filter(|_| is_open && !self.is_barred(&node, &group))
+                {
+                    self.call_off_transfer(cx, id, &node);
+                    self.resume_drain(cx, id, &node);
+                }
+            }
         }
     }
 }

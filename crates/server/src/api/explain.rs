@@ -90,6 +90,14 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
             "if the missing data does not return, `quorate accept-loss {name}` shows the way out"
         )
     });
+    let is_held =
+        found.phase == Phase::Active && found.pending.is_some() && state.poll_would_wait(group);
+    let held = is_held.then(|| {
+        format!(
+            "the handover waits: a node that must answer the poll is away, unhealthy or in a step. \
+             See `quorate op agents`; `quorate group transfer {name} --force` does not wait"
+        )
+    });
     let set = state.membership(name).map(|membership| {
         let nodes = membership.set.members.iter().map(|it| it.node.as_str());
         let (nodes, acks) = (nodes.collect::<Vec<_>>().join(", "), membership.set.acks);
@@ -111,6 +119,7 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
         contenders,
         pending: pending(group, &found)
             .into_iter()
+            .chain(held)
             .chain(way_out)
             .chain(set)
             .collect(),

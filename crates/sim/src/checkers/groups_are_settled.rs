@@ -5,7 +5,8 @@
 use quorate_coord::{Event, Group, Node, State, TenureOf};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    Cause, ClusterTime, ElectionPolicy, FeatureLevel, GroupKey, GroupSpec, Phase, SessionId,
+    Cause, ClusterTime, ElectionPolicy, FeatureLevel, GroupKey, GroupSpec, NodeHealth, NodeName,
+    Phase, SessionId,
 };
 
 use super::best_contender_leads::{eligible, surely_eligible};
@@ -154,10 +155,10 @@ fn undone(
             Some("is vacant, though a contender has room for it")
         }
         Phase::Vacant if can_follow => Some("is vacant, though a contender could lead it"),
+        Phase::Active if may_await_answers(group, state) => None,
         Phase::Active if can_follow && pending.is_some_and(|p| p.not_before <= now) => {
             Some("should change hands, and has a possible successor")
         }
-        Phase::Active if may_await_step(group, state) => None,
         Phase::Active if may_grant && pending.is_none() && group.calm_until <= now => {
             let led = holder.and_then(|holder| group.contenders.get(&holder));
             let better = group
@@ -207,10 +208,24 @@ fn violation(entry: &AppliedEntry, key: &GroupKey, what: &str) -> Violation {
     }
 }
 
-/// Whether a voluntary handover may wait, because a step may have stopped a node that its poll
-/// needs (docs/operations.md#the-budget).
-pub(super) fn may_await_step(group: &Group, state: &State) -> bool {
-    let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
-    matches!(group.spec.policy, ElectionPolicy::Freshest { .. })
-        && steps.any(|it| it.attempt > 0 && !it.is_over())
+/// Whether a handover may wait, because agents show that its poll could lack answers
+/// (docs/operations.md#steps-and-polls).
+pub(super) fn may_await_answers(group: &Group, state: &State) -> bool {
+    let ElectionPolicy::Freshest { answers_min } = group.spec.policy else {
+        return false;
+    };
+    let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
+    let is_in_step = |node: &NodeName| {
+        let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
+        steps.any(|it| it.node.as_ref() == Some(node) && it.attempt > 0 && !it.is_over())
+    };
+    let contends = |node: &NodeName| {
+        let session = state.node(node).and_then(|it| it.session);
+        session.is_some_and(|it| group.contenders.contains_key(&it))
+    };
+    let is_short = group.contenders.len() < answers_min.unwrap_or(3) as usize;
+    state.known_agents().any(|(node, agent)| {
+        let is_down = matches!(agent.health, NodeHealth::Failing(_)) || is_in_step(node);
+        is_short || Some(node) != leader && contends(node) && is_down
+    })
 }

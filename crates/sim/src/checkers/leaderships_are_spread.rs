@@ -10,7 +10,7 @@ use quorate_replica::AppliedEntry;
 use quorate_types::{Cause, DirectiveKind, GroupKey, GroupName, NodeAdmission, Phase};
 
 use super::best_contender_leads::surely_eligible;
-use super::groups_are_settled::may_await_step;
+use super::groups_are_settled::may_await_answers;
 use super::{Verdict, Violation};
 
 /// Counts of what was checked.
@@ -82,7 +82,7 @@ impl Spread {
         let left = groups.find(|group| {
             (is_ordered || group.spec.spread)
                 && !merges(&group.key.name, after)
-                && !may_await_step(group, after)
+                && !may_await_answers(group, after)
                 && evens_out_by_moving(group, after).is_some()
         });
         left.map_or(Ok(()), |group| {

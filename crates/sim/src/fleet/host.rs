@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use quorate_coord::{Command, NodeSpec, OperationCommand, Reply};
 use quorate_types::{
     ClusterTime, ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Part,
-    Position, Report, SessionKey, StepOrder, StepOutcome,
+    Phase, Position, Report, SessionKey, StepOrder, StepOutcome,
 };
 
 use super::{TICK_MS, TTL_MS, World, broken, groups};
@@ -39,6 +39,10 @@ pub(super) struct Host {
     pub(super) name: NodeName,
     pub(super) zone: &'static str,
     down: Option<Downtime>,
+    /// Until then it lacks the leader's last write.
+    lags_until_ms: u64,
+    /// Whether its health command fails meanwhile.
+    shows_lag: bool,
     session: Option<SessionKey>,
     agent: Option<Agent>,
     agent_down_until_ms: u64,
@@ -53,6 +57,8 @@ impl Host {
             name: NodeName::new(&format!("n{index}")).expect("a short name"),
             zone: ["a", "b"][index % 2],
             down: None,
+            lags_until_ms: 0,
+            shows_lag: false,
             session: None,
             agent: None,
             agent_down_until_ms: 0,
@@ -73,6 +79,7 @@ impl World {
     pub(super) fn tick_host(&mut self, at: usize) -> Verdict {
         let now_ms = self.now_ms;
         if self.has_sidecars {
+            self.trouble_follower(at);
             self.tick_service(at);
             return self.tick_agent(at);
         }
@@ -101,6 +108,33 @@ impl World {
         }
         self.tick_service(at);
         self.tick_agent(at)
+    }
+
+    /// Faults that the servers learn of before the next handover, so they must cost no leader.
+    fn trouble_follower(&mut self, at: usize) {
+        let name = groups()[1].to_string();
+        if self.leads(at, std::slice::from_ref(&name)) {
+            self.hosts[at].lags_until_ms = 0;
+            if self.strikes(100) {
+                self.count("followers that lag");
+                let until_ms = self.now_ms + self.random.u64(..8_000);
+                for (_, host) in (self.hosts.iter_mut().enumerate()).filter(|(it, _)| *it != at) {
+                    (host.lags_until_ms, host.shows_lag) = (until_ms, self.random.u8(..4) == 0);
+                }
+            }
+        } else if self.strikes(600) {
+            // A handover that is due would begin in the entry that reports the fault.
+            self.apply(Command::Advance).expect("always accepted");
+            if self.freshest().phase != Phase::Active {
+                return;
+            }
+            if self.freshest().pending.is_some() {
+                self.count("followers that fail before a handover");
+            }
+            let until_ms = self.now_ms + self.random.u64(..8_000);
+            self.stop_service(at, self.now_ms + DETECTION_MS, until_ms);
+            self.offer(at);
+        }
     }
 
     fn stop_service(&mut self, at: usize, known_from_ms: u64, until_ms: u64) {
@@ -153,7 +187,11 @@ impl World {
         self.hosts[at].down = down;
         if let Some(session) = self.hosts[at].session {
             self.keep_alive(session);
-            self.follow_directives(session, down.is_none());
+            let host = &self.hosts[at];
+            // A compaction blocks its service.
+            let is_busy = self.has_sidecars && host.agent.iter().any(|it| it.running.is_some());
+            let position = Position(2 - u64::from(host.lags_until_ms > self.now_ms));
+            self.follow_directives(session, (down.is_none() && !is_busy).then_some(position));
         }
     }
 
@@ -178,7 +216,8 @@ impl World {
         Some(session)
     }
 
-    fn follow_directives(&mut self, session: SessionKey, is_up: bool) {
+    /// `position` is that of a service that can answer.
+    fn follow_directives(&mut self, session: SessionKey, position: Option<Position>) {
         let standing = self.state.standing(session.id).expect("a live session");
         // Release and answer late, so that failures and steps can happen during handovers and
         // polls.
@@ -186,15 +225,9 @@ impl World {
         let answers = self.now_ms.is_multiple_of(3 * TICK_MS);
         let mut reports = Vec::new();
         for found in standing.parts {
-            let report = match found.part {
-                Part::Draining if releases => Report::Released { position: None },
-                Part::Polled if answers && is_up => Report::Polled {
-                    position: Position(1),
-                },
-                Part::Polled if answers => {
-                    self.count("polls beside a stopped contender");
-                    continue;
-                }
+            let report = match (found.part, position) {
+                (Part::Draining, _) if releases => Report::Released { position: None },
+                (Part::Polled, Some(position)) if answers => Report::Polled { position },
                 _ => continue,
             };
             reports.push((found.tenure, report));
@@ -212,6 +245,9 @@ impl World {
         let health = match host.down {
             _ if !self.has_health => NodeHealth::Unchecked,
             Some(_) => NodeHealth::Failing("down".into()),
+            None if host.shows_lag && host.lags_until_ms > self.now_ms => {
+                NodeHealth::Failing("lags".into())
+            }
             None => NodeHealth::Passing,
         };
         if agent.offered.as_ref() == Some(&health) {
@@ -274,7 +310,7 @@ impl World {
     }
 
     /// Whether a host leads one of these groups, or any if there are none.
-    fn leads(&self, at: usize, names: &[String]) -> bool {
+    pub(super) fn leads(&self, at: usize, names: &[String]) -> bool {
         let mut held = self.hosts[at]
             .session
             .into_iter()

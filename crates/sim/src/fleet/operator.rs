@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_coord::{Command, Operation, OperationCommand, Reply, StepPhase};
+use quorate_coord::{Command, Operation, OperationCommand, PendingKind, Reply, Step, StepPhase};
 use quorate_text::Message;
 use quorate_types::{
     NodeAdmission, NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPacing,
-    OperationPlan, OperationStage, OperationStep, StepCondition, StepPlace,
+    OperationPlan, OperationStage, OperationStep, Phase, StepCondition, StepPlace, TransferMode,
 };
 
 use super::{World, broken, groups};
@@ -35,12 +35,22 @@ impl World {
         if self.ordered.len() < 2 && self.strikes(30) {
             self.start_operation();
         }
+        self.has_transfer &= self.freshest().pending.is_some();
+        if self.has_sidecars && self.freshest().phase == Phase::Active && self.strikes(150) {
+            let transfer = Command::Transfer {
+                group: groups()[1].clone(),
+                to: None,
+                mode: TransferMode::Handover,
+            };
+            self.has_transfer |= self.apply(transfer).is_ok();
+        }
         for number in self.ordered.keys().copied().collect::<Vec<_>>() {
             let found = self.state.operations().find(|(it, _)| *it == number);
             let operation = found.expect("it is remembered").1.clone();
             if operation.is_over {
                 self.confirm(number, &operation)?;
                 self.ordered.remove(&number);
+                self.check_orders_ended()?;
             } else if operation.paused.is_some() && self.random.u8(..10) == 0 {
                 self.decide(number, &operation);
             } else if self.strikes(150) {
@@ -54,7 +64,7 @@ impl World {
         let (mut kind, zone) = (self.random.u8(..4), self.random.choice(["a", "b", ""]));
         // Runs with sidecars must always have a leader, so their restarts drain first.
         kind += u8::from(kind == 1 && self.has_sidecars);
-        let group = groups()[0].clone();
+        let group = groups()[usize::from(self.has_sidecars)].clone();
         let hosts = self
             .hosts
             .iter()
@@ -134,7 +144,13 @@ impl World {
     fn meddle(&mut self, number: OperationNumber, operation: &Operation) {
         let at = self.random.usize(..operation.steps.len());
         let node = node_of(operation.plan.steps().nth(at).expect("one of its steps")).clone();
-        // With sidecars, never cancel, exclude or skip: a stopped node could then be elected.
+        let hands_over = (operation.steps.iter()).any(|it| it.phase == StepPhase::Clearing);
+        let is_untouched = |it: &Step| it.attempt == 0 || it.phase == StepPhase::Done;
+        if self.has_sidecars && hands_over && operation.steps.iter().all(is_untouched) {
+            self.count("cancels during a handover");
+            return self.cancel(number, operation);
+        }
+        // With sidecars, drop no step that has run: a stopped node could then be elected.
         match self
             .random
             .u8(if self.has_sidecars { 3..12 } else { 0..12 })
@@ -204,6 +220,17 @@ impl World {
             self.count("steps confirmed");
         }
         Ok(())
+    }
+
+    /// Without operations, no group is left with a step's handover.
+    fn check_orders_ended(&self) -> Verdict {
+        let led = self.state.groups().filter(|it| it.holder().is_some());
+        let pending = led.filter_map(|it| it.pending.as_ref());
+        let mut ordered = pending.filter(|it| it.kind != PendingKind::Spread);
+        match ordered.find(|_| self.ordered.is_empty() && !self.has_transfer) {
+            Some(left) => broken("operations_end", format!("{left:?} stays")),
+            None => Ok(()),
+        }
     }
 
     /// Once all operations are over, no node is left drained.

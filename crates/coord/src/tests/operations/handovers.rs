@@ -25,6 +25,24 @@ impl Store {
         store
     }
 
+    /// The poll gives `f` back to n1, whose followers lag.
+    fn lose_poll(&mut self) {
+        let released = Report::Released { position: None };
+        self.world.report(self.nodes[0], "f", released).unwrap();
+        for (at, position) in [(0, 9), (1, 5), (2, 5)] {
+            self.answer(at, position);
+        }
+        self.world.check("f", Phase::Active, Some(self.nodes[0]));
+    }
+
+    fn compact(&mut self, name: &str) -> OperationNumber {
+        let (on, after) = (
+            StepPlace::Node(node(name)),
+            StepCondition::Follows(group("f")),
+        );
+        self.start(plan(vec![vec![step(on, "restart", after)]]))
+    }
+
     fn restart_follower(&mut self) -> OperationNumber {
         let on = StepPlace::Node(node("n3"));
         self.start(plan(vec![vec![step(
@@ -37,12 +55,12 @@ impl Store {
 
 #[test]
 fn leader_keeps_a_group_whose_poll_would_lack_an_answer() {
-    for (answers_min, is_taken) in [(None, false), (Some(3), false), (Some(2), true)] {
+    for answers_min in [None, Some(3), Some(2)] {
         let mut store = Store::with_freshest(answers_min);
         store.set_health(2, NodeHealth::Failing("down".into()));
         store.start(plan(vec![vec![restart("n1")]]));
         let admission = store.world.state.node(&node("n1")).unwrap().admission;
-        assert_eq!(admission == NodeAdmission::Draining, is_taken);
+        assert_eq!(admission, NodeAdmission::Open);
     }
 }
 
@@ -81,4 +99,75 @@ fn higher_priority_waits_for_a_follower_that_is_in_a_step_or_unhealthy() {
             .world
             .check("f", Phase::Draining, Some(store.nodes[0]));
     }
+}
+
+#[test]
+fn repeated_handover_waits_for_a_follower_that_has_failed_meanwhile() {
+    for is_compaction in [true, false] {
+        let mut store = Store::with_freshest(None);
+        let number = match is_compaction {
+            true => store.compact("n1"),
+            false => store.start(plan(vec![vec![restart("n1")]])),
+        };
+        store.lose_poll();
+        store.set_health(2, NodeHealth::Failing("down".into()));
+        store.world.advance(120_000);
+        store.world.check("f", Phase::Active, Some(store.nodes[0]));
+        assert!(!store.waits(number, 0).contains("hands over"));
+        store.set_health(2, NodeHealth::Passing);
+        store
+            .world
+            .check("f", Phase::Draining, Some(store.nodes[0]));
+    }
+}
+
+#[test]
+fn handover_of_a_cancelled_step_ends_with_it_even_during_the_poll() {
+    for is_compaction in [true, false] {
+        let mut store = Store::with_freshest(None);
+        let number = match is_compaction {
+            true => store.compact("n1"),
+            false => store.start(plan(vec![vec![restart("n1")]])),
+        };
+        let released = Report::Released { position: None };
+        store.world.report(store.nodes[0], "f", released).unwrap();
+        done(
+            &store
+                .world
+                .apply(Command::Operations(OperationCommand::Cancel(number))),
+        );
+        for (at, position) in [(0, 9), (1, 5), (2, 5)] {
+            store.answer(at, position);
+        }
+        store.world.advance(120_000);
+        store.world.check("f", Phase::Active, Some(store.nodes[0]));
+    }
+}
+
+#[test]
+fn transfer_waits_for_a_follower_that_compacts_unless_it_is_forced() {
+    for (mode, phase) in [
+        (TransferMode::Handover, Phase::Active),
+        (TransferMode::Force, Phase::Revoking),
+    ] {
+        let mut store = Store::with_freshest(None);
+        store.compact("n3");
+        let (group, to) = (group("f"), None);
+        done(&store.world.apply(Command::Transfer { group, to, mode }));
+        store.world.check("f", phase, Some(store.nodes[0]));
+    }
+}
+
+#[test]
+fn unhealthy_follower_is_taken_only_after_it_has_missed_a_round() {
+    let mut store = Store::with_freshest(None);
+    let (group, to, mode) = (group("f"), None, TransferMode::Handover);
+    done(&store.world.apply(Command::Transfer { group, to, mode }));
+    store.set_health(2, NodeHealth::Failing("lags".into()));
+    let number = store.restart_follower();
+    let released = Report::Released { position: None };
+    store.world.report(store.nodes[0], "f", released).unwrap();
+    assert!(store.waits(number, 0).contains("changing its leader"));
+    store.world.advance(plain().prepare_deadline_ms);
+    assert_eq!(store.order().1.step, 0);
 }
