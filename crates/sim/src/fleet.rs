@@ -28,7 +28,7 @@ const TTL_MS: u64 = 1_000;
 const FAULTY_MS: u64 = 60_000;
 /// How long operations may take to end after the faults. The operator acts only on paused ones.
 const CALM_MS: u64 = 600_000;
-/// How long handovers that had to wait may take after the last operation.
+/// Once the last operation is over, handovers that it delayed must finish within this time.
 const REST_MS: u64 = 60_000;
 /// The longest handover that hosts which answer can cause.
 const LEADERLESS_MS_MAX: u64 = 1_000;

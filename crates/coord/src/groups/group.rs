@@ -388,6 +388,12 @@ impl GroupBody {
             .is_some_and(|c| c.withdrawing)
     }
 
+    /// Whether a transfer, drain or withdrawal is pending, as opposed to a move for balance.
+    pub(crate) fn has_requested_handover(&self) -> bool {
+        let pending = self.pending.as_ref();
+        pending.is_some_and(|it| it.kind != PendingKind::Spread)
+    }
+
     /// Whether a contender has a higher priority than the holder, eligible or not.
     pub(super) fn is_outranked(&self) -> bool {
         let holder = self.holder().and_then(|h| self.contenders.get(&h));

@@ -35,7 +35,8 @@ impl State {
         let Some(pending) = &group.pending else {
             return self.settle_outranked(id);
         };
-        // The drain has ended while the node held no tenure, and a poll has elected it again.
+        // Reopening a node calls off only the handovers of groups that it holds at that moment.
+        // If a poll has elected it since, that handover is still pending.
         let from = pending.from.as_ref().and_then(|it| self.node(it));
         if self.has_planners()
             && pending.kind == PendingKind::NodeDrain
@@ -48,7 +49,7 @@ impl State {
             return self.set_wake(id, wake);
         }
         if !group.holder_withdraws() && self.poll_would_wait(group) {
-            // Too many things can end this wait to have each of them wake the group.
+            // Check on a timer: health, steps, contenders and time can each end this wait.
             return self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
         }
         let kind = pending.kind;
@@ -211,7 +212,7 @@ impl State {
             .is_some_and(|p| p.kind == PendingKind::Spread);
         // It would be ordered again at once.
         let merges = self.merges(id);
-        // A drain asks for no handover while a transfer is pending.
+        // On a draining node the transfer also serves as the drain's handover, so it is kept.
         let node = tenure.node.as_ref().and_then(|it| self.node(it));
         let is_drained =
             self.has_planners() && node.is_some_and(|it| it.admission == NodeAdmission::Draining);

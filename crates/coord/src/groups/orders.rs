@@ -159,7 +159,7 @@ impl State {
         self.call_off(cx, id);
     }
 
-    /// Calls off a transfer that only asks for another leader than `node`.
+    /// Calls off a pending transfer away from `node`, unless it names a successor.
     pub(crate) fn call_off_transfer(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
         let is_meant = |it: &Pending| {
             it.kind == PendingKind::Transfer && it.to.is_none() && it.from.as_ref() == Some(node)
@@ -285,11 +285,7 @@ impl State {
     fn drain_one(&mut self, cx: &mut Context<'_>, id: GroupId, name: &NodeName) -> bool {
         let now = self.cluster_time;
         let group = self.by_id(id);
-        let is_leaving = group
-            .pending
-            .as_ref()
-            .is_some_and(|p| p.kind != PendingKind::Spread);
-        if group.phase == Phase::Revoking || is_leaving {
+        if group.phase == Phase::Revoking || group.has_requested_handover() {
             return false;
         }
         self.edit(id, |group| {

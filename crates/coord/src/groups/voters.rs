@@ -105,24 +105,22 @@ impl GroupStore {
 }
 
 impl State {
-    /// Whether a group's leader has to stay, because the poll for its successor would lack answers.
-    /// Only agents tell which nodes can answer, so a group without any never waits.
+    /// Whether a handover would leave the group without a leader while its poll waits for answers.
+    /// Always false for a group whose nodes have no agents, since only agents report health.
     #[must_use]
     pub fn poll_would_wait(&self, group: &Group) -> bool {
         if !self.has_inferred_voters(group) {
             return false;
         }
-        let nodes = || {
-            let sessions = group.contenders.keys();
-            sessions.filter_map(|it| self.session(*it)?.node.as_ref())
+        let voters = || {
+            let memory = self.poll_memory(group.id).into_iter();
+            let recorded = memory.flat_map(|it| it.voters_at(self.cluster_time));
+            self.contending_nodes(group).chain(recorded)
         };
-        let voters = self.poll_memory(group.id).into_iter();
-        let voters = voters.flat_map(|it| it.voters_at(self.cluster_time));
-        let voters: BTreeSet<_> = nodes().chain(voters).collect();
-        if !voters.iter().any(|it| self.knows_agent(it)) {
+        if !voters().any(|it| self.knows_agent(it)) {
             return false;
         }
-        // If the leader cannot answer, keeping it gains nothing.
+        // The leader's own state does not count: if it is down, the group has no leader to lose.
         let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
         let answers =
             |it: &NodeName| Some(it) == leader || !self.fails_health(it) && !self.is_taken(it);
@@ -130,20 +128,25 @@ impl State {
             ElectionPolicy::Freshest {
                 answers_min: Some(needed),
             } => needed as usize,
-            _ => voters.len().div_ceil(2),
+            _ => voters().collect::<BTreeSet<_>>().len().div_ceil(2),
         };
         // Even with enough answers, a poll waits for all if the others lag behind the leader.
-        group.contenders.len() < needed || !nodes().all(answers)
+        group.contenders.len() < needed || !self.contending_nodes(group).all(answers)
     }
 
-    /// A contender has left, for which a handover may have waited.
+    fn contending_nodes<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = &'a NodeName> {
+        let sessions = group.contenders.keys();
+        sessions.filter_map(|it| self.session(*it)?.node.as_ref())
+    }
+
+    /// Call it when a contender leaves: a handover may have been waiting for that contender.
     pub(super) fn reconsider_poll(&self, cx: &mut Context<'_>, id: GroupId) {
         if self.groups.derived.wanting.contains(id) && self.has_inferred_voters(self.by_id(id)) {
             cx.dirty.insert(id);
         }
     }
 
-    /// Whether a group polls, and has no replica set that says whom.
+    /// Whether a group is freshest and has no replica set, so its voters are whoever contended.
     pub(crate) fn has_inferred_voters(&self, group: &Group) -> bool {
         self.has_planners() && group.is_freshest() && !self.has_replica_set(group.id)
     }
@@ -176,8 +179,7 @@ impl State {
         if !self.has_planners() || !is_led || !self.is_polled(group) {
             return;
         }
-        let sessions = group.contenders.keys();
-        let nodes = sessions.filter_map(|session| self.session(*session)?.node.clone());
+        let nodes = self.contending_nodes(group).cloned();
         let nodes = nodes.filter(|_| !self.is_shard(id)).collect();
         let (now, revision) = (self.cluster_time, self.revision_next());
         let memory = self.poll_memory_mut(id);

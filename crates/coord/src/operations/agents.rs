@@ -83,6 +83,7 @@ impl State {
         (known.expects_session && self.session_of(node).is_none()).then_some(Outage::NoSession)
     }
 
+    /// Whether a node has an agent, or had one that is still remembered.
     pub(crate) fn knows_agent(&self, node: &NodeName) -> bool {
         self.operations.known_agents.contains_key(node)
     }
@@ -203,7 +204,7 @@ impl State {
             self.touch_operations(cx);
         }
         let node = session.node.as_ref();
-        if let Some(node) = node.filter(|it| self.operations.known_agents.contains_key(*it)) {
+        if let Some(node) = node.filter(|it| self.knows_agent(it)) {
             Arc::make_mut(&mut self.operations).known_agents[node].expects_session = true;
             self.note_service_stopped(node, session.ttl_ms);
         }
@@ -220,13 +221,13 @@ impl State {
 
     /// Forgets an agent that is away. Of a present one, forgets that its node had a session.
     pub(super) fn forget_agent(&mut self, cx: &mut Context<'_>, node: &NodeName) -> Outcome {
-        if !self.operations.known_agents.contains_key(node) {
+        if !self.knows_agent(node) {
             return Err(Rejection::UnknownNode { node: node.clone() });
         }
         if self.fails_health(node) {
             self.reconsider_node(cx, node);
         }
-        // A step must not end as done because of a killed process's session.
+        // Keep the doubt during a step, or a killed process's session would count as back.
         let is_taken = self.is_taken(node);
         let store = Arc::make_mut(&mut self.operations);
         if store.agents.contains_key(node) {

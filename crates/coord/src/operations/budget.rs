@@ -280,7 +280,7 @@ impl<'a> DisruptionBudget<'a> {
         if let StepCondition::Follows(name) = &planned.after
             && state
                 .group(name)
-                .is_some_and(|it| is_stuck_with(state, it, node))
+                .is_some_and(|it| cannot_hand_over(state, it, node))
         {
             return Err(Obstacle::PollWouldBlock(name));
         }
@@ -301,14 +301,14 @@ pub(super) fn may_restart(planned: &OperationStep) -> bool {
 /// What a step asks of its node's groups.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Needs {
-    /// Other contenders, even where the node is the only one.
+    /// Each group needs another contender, even one that has only this node.
     others: bool,
-    /// It ends all the node's tenures.
+    /// The step ends all the node's tenures, by a drain or a restart.
     deposes: bool,
 }
 
 /// Whether a node leads a group that it cannot hand over yet.
-fn is_stuck_with(state: &State, group: &Group, node: &NodeName) -> bool {
+fn cannot_hand_over(state: &State, group: &Group, node: &NodeName) -> bool {
     group.holder().is_some()
         && group.holder() == state.session_of(node)
         && state.poll_would_wait(group)
@@ -321,7 +321,8 @@ fn poll_needs(state: &State, group: &Group, node: &NodeName) -> bool {
         group.phase,
         Phase::Draining | Phase::Revoking | Phase::Polling
     );
-    // An unhealthy node may only lag, and answer. If it has missed a round, a step may mend it.
+    // An unhealthy node may just be lagging, and still answer. Only after a round of the poll has
+    // timed out do we assume that it is down, and let a step restart it.
     let is_stuck = group.phase == Phase::Polling
         && group
             .history
@@ -347,7 +348,7 @@ fn strands<'a>(
         if poll_needs(state, group, node) {
             return Some(Obstacle::PollIsDue(&group.key.name));
         }
-        if needs.deposes && is_stuck_with(state, group, node) {
+        if needs.deposes && cannot_hand_over(state, group, node) {
             return Some(Obstacle::PollWouldBlock(&group.key.name));
         }
         // Without a handover, the only copy of something may be restarted in place.
@@ -411,7 +412,7 @@ impl State {
         })
     }
 
-    /// Whether a step was ordered on its node, which was not seen back since.
+    /// Whether a step's command was ordered, and its node has not been seen back since.
     fn keeps_node(&self, step: &Step) -> bool {
         let has_failed = step.phase == StepPhase::Failed || step.record.had_failed;
         let has_recovered = |node| has_failed && self.passes_health(node);

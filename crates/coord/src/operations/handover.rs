@@ -9,7 +9,7 @@ use quorate_types::{
 
 use super::{Operation, Step, StepPhase};
 use crate::context::Context;
-use crate::groups::group::{Group, Pending, PendingKind};
+use crate::groups::group::Group;
 use crate::state::State;
 
 impl State {
@@ -39,10 +39,9 @@ impl State {
                 }
             }
             StepCondition::Follows(group) => {
-                // An operator's order stays as it is.
-                let is_asked = |it: &Pending| it.kind != PendingKind::Spread;
+                // A new transfer would overwrite one that an operator has ordered.
                 let held = self.held_by(&group, node);
-                if held.is_some_and(|it| !it.pending.as_deref().is_some_and(is_asked)) {
+                if held.is_some_and(|it| !it.has_requested_handover()) {
                     // A group that cannot move keeps the step waiting.
                     let _ = self.transfer(cx, &group, None, TransferMode::Handover);
                 }
@@ -171,8 +170,8 @@ impl State {
         self.operations.barred.get(node) == Some(group)
     }
 
-    /// Derives the bars from the steps, and has the groups whose bars changed settled. A step's
-    /// handover ends with its bar.
+    /// Recomputes which nodes steps bar from leading. Groups whose bar changed are settled again,
+    /// and a lifted bar ends its handover.
     pub(super) fn update_bars(&mut self, cx: &mut Context<'_>) {
         let mut barred = BTreeMap::new();
         for (_, operation) in self.running_operations() {
@@ -188,17 +187,20 @@ impl State {
                 .extend(groups.filter_map(|name| self.group_id(name)));
             let before = std::mem::replace(&mut Arc::make_mut(&mut self.operations).barred, barred);
             for (node, group) in before {
-                // A cordoned node that leads only for its data still hands over.
-                let is_open =
-                    (self.node(&node)).is_some_and(|it| it.admission != NodeAdmission::Cordoned);
-                if let Some(id) = self
-                    .group_id(&group)
-                    .filter(|_| is_open && !self.is_barred(&node, &group))
-                {
-                    self.call_off_transfer(cx, id, &node);
-                    self.resume_drain(cx, id, &node);
+                if !self.is_barred(&node, &group) {
+                    self.end_step_handover(cx, &node, &group);
                 }
             }
+        }
+    }
+
+    /// Calls off the transfer that a step ordered. A cordoned or draining node still hands over.
+    fn end_step_handover(&mut self, cx: &mut Context<'_>, node: &NodeName, group: &GroupName) {
+        if let (Some(id), Some(found)) = (self.group_id(group), self.node(node))
+            && found.admission != NodeAdmission::Cordoned
+        {
+            self.call_off_transfer(cx, id, node);
+            self.resume_drain(cx, id, node);
         }
     }
 }

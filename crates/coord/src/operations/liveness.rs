@@ -31,7 +31,7 @@ impl State {
         // A session that is ending is still filed with its node.
         let old_session = (self.session_of(node)).filter(|it| self.session(*it).is_some());
         let since = self.doubt_of(node).map_or(since, |it| it.since.max(since));
-        if self.operations.known_agents.contains_key(node) {
+        if self.knows_agent(node) {
             let known = &mut Arc::make_mut(&mut self.operations).known_agents[node];
             known.doubt = Some(Doubt { since, old_session });
         }

@@ -161,9 +161,7 @@ impl State {
         let nodes = sessions
             .into_iter()
             .filter_map(|it| self.session(*it)?.node.clone());
-        nodes
-            .filter(|it| self.operations.known_agents.contains_key(it))
-            .collect()
+        nodes.filter(|it| self.knows_agent(it)).collect()
     }
 
     /// Refuses a plan whose work on groups would miss data. The groups may have changed since it
@@ -365,7 +363,7 @@ impl State {
         number: OperationNumber,
         node: &NodeName,
     ) -> Outcome {
-        let is_known = self.operations.known_agents.contains_key(node);
+        let is_known = self.knows_agent(node);
         let operation = self.operation_mut(number)?;
         let steps = operation.by_node.get(node).cloned();
         if steps.is_none() && !is_known && !operation.progress.leaders.contains(node) {

@@ -39,9 +39,9 @@ pub(super) struct Host {
     pub(super) name: NodeName,
     pub(super) zone: &'static str,
     down: Option<Downtime>,
-    /// Until then it lacks the leader's last write.
+    /// Its service lags behind the leader until this time.
     lags_until_ms: u64,
-    /// Whether its health command fails meanwhile.
+    /// Whether its health command fails while it lags.
     shows_lag: bool,
     session: Option<SessionKey>,
     agent: Option<Agent>,
@@ -110,7 +110,8 @@ impl World {
         self.tick_agent(at)
     }
 
-    /// Faults that the servers learn of before the next handover, so they must cost no leader.
+    /// Makes followers lag or fail. The servers hear of a failure before the next handover, so the
+    /// group must keep a leader.
     fn trouble_follower(&mut self, at: usize) {
         let name = groups()[1].to_string();
         if self.leads(at, std::slice::from_ref(&name)) {
@@ -123,7 +124,7 @@ impl World {
                 }
             }
         } else if self.strikes(600) {
-            // A handover that is due would begin in the entry that reports the fault.
+            // Let a due handover begin first, or it would begin just before the health report.
             self.apply(Command::Advance).expect("always accepted");
             if self.freshest().phase != Phase::Active {
                 return;
@@ -216,7 +217,7 @@ impl World {
         Some(session)
     }
 
-    /// `position` is that of a service that can answer.
+    /// `position` is the answer to polls, or `None` if the service cannot answer.
     fn follow_directives(&mut self, session: SessionKey, position: Option<Position>) {
         let standing = self.state.standing(session.id).expect("a live session");
         // Release and answer late, so that failures and steps can happen during handovers and

@@ -222,7 +222,7 @@ impl World {
         Ok(())
     }
 
-    /// Without operations, no group is left with a step's handover.
+    /// Once no operation runs, no handover that a step ordered may be pending.
     fn check_orders_ended(&self) -> Verdict {
         let led = self.state.groups().filter(|it| it.holder().is_some());
         let pending = led.filter_map(|it| it.pending.as_ref());

@@ -25,10 +25,19 @@ impl Store {
         store
     }
 
-    /// The poll gives `f` back to n1, whose followers lag.
-    fn lose_poll(&mut self) {
+    /// Starts a compaction or a restart on n1, which releases `f`.
+    fn release_for_step(&mut self, is_compaction: bool) -> OperationNumber {
+        let number = match is_compaction {
+            true => self.compact("n1"),
+            false => self.start(plan(vec![vec![restart("n1")]])),
+        };
         let released = Report::Released { position: None };
         self.world.report(self.nodes[0], "f", released).unwrap();
+        number
+    }
+
+    /// All answer the poll. The followers lag, so n1 wins it.
+    fn reelect_leader(&mut self) {
         for (at, position) in [(0, 9), (1, 5), (2, 5)] {
             self.answer(at, position);
         }
@@ -105,11 +114,8 @@ fn higher_priority_waits_for_a_follower_that_is_in_a_step_or_unhealthy() {
 fn repeated_handover_waits_for_a_follower_that_has_failed_meanwhile() {
     for is_compaction in [true, false] {
         let mut store = Store::with_freshest(None);
-        let number = match is_compaction {
-            true => store.compact("n1"),
-            false => store.start(plan(vec![vec![restart("n1")]])),
-        };
-        store.lose_poll();
+        let number = store.release_for_step(is_compaction);
+        store.reelect_leader();
         store.set_health(2, NodeHealth::Failing("down".into()));
         store.world.advance(120_000);
         store.world.check("f", Phase::Active, Some(store.nodes[0]));
@@ -125,20 +131,10 @@ fn repeated_handover_waits_for_a_follower_that_has_failed_meanwhile() {
 fn handover_of_a_cancelled_step_ends_with_it_even_during_the_poll() {
     for is_compaction in [true, false] {
         let mut store = Store::with_freshest(None);
-        let number = match is_compaction {
-            true => store.compact("n1"),
-            false => store.start(plan(vec![vec![restart("n1")]])),
-        };
-        let released = Report::Released { position: None };
-        store.world.report(store.nodes[0], "f", released).unwrap();
-        done(
-            &store
-                .world
-                .apply(Command::Operations(OperationCommand::Cancel(number))),
-        );
-        for (at, position) in [(0, 9), (1, 5), (2, 5)] {
-            store.answer(at, position);
-        }
+        let number = store.release_for_step(is_compaction);
+        let cancel = Command::Operations(OperationCommand::Cancel(number));
+        done(&store.world.apply(cancel));
+        store.reelect_leader();
         store.world.advance(120_000);
         store.world.check("f", Phase::Active, Some(store.nodes[0]));
     }
