@@ -65,11 +65,15 @@ impl Context {
 
     /// A client of these endpoints, with the global certificates, user and timeout.
     pub(crate) fn client_of(&self, endpoints: &[String]) -> anyhow::Result<Client> {
-        let client = self.client_with(endpoints, Certificates::default())?;
-        Ok(match self.user() {
+        Ok(self.as_user(self.client_with(endpoints, Certificates::default())?))
+    }
+
+    /// The client on behalf of the global user, if there is one.
+    pub(crate) fn as_user(&self, client: Client) -> Client {
+        match self.user() {
             Some((user, password)) => client.with_user(user, password),
             None => client,
-        })
+        }
     }
 
     /// A client without a user, as for another cluster. Missing certificates are taken from the

@@ -78,7 +78,7 @@ impl Known {
     }
 
     /// The addresses to connect to.
-    fn addresses(&self) -> BTreeMap<ReplicaId, &str> {
+    pub(crate) fn addresses(&self) -> BTreeMap<ReplicaId, &str> {
         let members = self.members().iter();
         let members = members.map(|(id, member)| (*id, member.peer_address.as_str()));
         let introduced = self.introduced.iter();

@@ -20,6 +20,7 @@ mod levels;
 mod link;
 mod listen;
 mod path;
+mod probation;
 mod pulse;
 mod stream;
 
@@ -28,6 +29,7 @@ pub(crate) use dial::{Dialler, dial_forever};
 pub(crate) use handshake::{Introduction, Process};
 pub(crate) use levels::Levels;
 pub(crate) use listen::{PeerListener, accept_forever, configure};
+pub(crate) use probation::Probation;
 
 use link::Link;
 use path::Path;

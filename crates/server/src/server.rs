@@ -9,7 +9,7 @@ use quorate_consensus::{Body, Entry, FatalError, Role};
 use quorate_coord::{Envelope, State};
 use quorate_keys::MemberKey;
 use quorate_replica::{Boot, Input, Replica};
-use quorate_types::{LogIndex, ReplicaId};
+use quorate_types::{LogIndex, ReplicaId, Term};
 use tokio::runtime::Runtime;
 use tokio::sync::{Notify, oneshot, watch};
 
@@ -326,6 +326,7 @@ fn start(
         stop: stop.clone(),
     };
     let (scrub, scrub_thread) = scrub::spawn(scrubber).map_err(StartError::System)?;
+    let is_empty = consensus.hard_state.term == Term::ZERO;
     let replica = Replica::new(
         replica_config(config, key.clone(), (seed, incarnation)),
         Boot { consensus, state },
@@ -336,6 +337,8 @@ fn start(
         .as_ref()
         .map_or(&[][..], |joined| &joined.members);
     let known = Known::new(Arc::clone(replica.configuration()), joined);
+    let others = known.addresses().into_keys().filter(|it| *it != own);
+    let probation = peer::Probation::new(others.filter(|_| is_empty).collect());
     let (membership_sender, membership) = watch::channel(Arc::new(known));
     let reach = Reach {
         writer,
@@ -372,6 +375,7 @@ fn start(
             incarnation,
             origin,
         },
+        probation,
         levels: Arc::clone(&levels),
         members: membership.clone(),
         data_dir: data_dir.clone(),

@@ -110,6 +110,12 @@ pub(crate) async fn dial_forever(dialler: Dialler) {
     // How many more resets to ignore: after a connection is lost, a dying process may still accept
     // new ones.
     let mut ambiguous = 0;
+    if is_vital && !dialler.introduction.probation.is_over() {
+        tokio::select! {
+            () = dialler.introduction.probation.over() => {}
+            () = dialler.ask_forever(&mut said) => {}
+        }
+    }
     loop {
         let renewals = if is_vital { 0 } else { dialler.path.up().await };
         match dialler.reach(&mut random, &mut said).await {
@@ -173,6 +179,22 @@ impl Dialler {
         if self.lane == Lane::Vital && *said != text {
             tracing::warn!(peer = self.peer.0, address = self.address.text, %error, "cannot connect to a peer");
             *said = text;
+        }
+    }
+
+    /// Asks the peer about this server's disk. It asks again, to learn if this member is removed.
+    async fn ask_forever(&self, said: &mut String) {
+        // A slow name server must not count as a peer that is away.
+        drop(self.address.resolve().await);
+        loop {
+            let tried = timeout(CONNECT_TIMEOUT, self.connect(&AtomicBool::new(false))).await;
+            let error = tried.map_or(Some(DialError::Timeout), Result::err);
+            let had_other_disk = matches!(&error, Some(DialError::WasRefused(words)) if self.introduction.refuses_disk(words));
+            if let Some(error) = error {
+                self.report(&error, said);
+            }
+            self.introduction.probation.note(self.peer, had_other_disk);
+            sleep(TRY_AGAIN_REACHED).await;
         }
     }
 

@@ -10,7 +10,7 @@ use quorate_storage::StorageError;
 use quorate_types::{ClusterEpoch, ClusterId, ConfigEpoch, FeatureLevel, ReplicaId};
 use tokio::sync::watch;
 
-use super::{LANES, Levels, lane_name};
+use super::{LANES, Levels, Probation, lane_name};
 use crate::data::boot::SharedDataDir;
 use crate::membership::Known;
 use crate::tls::Names;
@@ -171,6 +171,7 @@ pub(crate) struct Introduction {
     pub(crate) own: ReplicaId,
     pub(crate) disk_id: u64,
     pub(crate) process: Process,
+    pub(crate) probation: Probation,
     pub(crate) levels: Arc<Levels>,
     pub(crate) members: watch::Receiver<Arc<Known>>,
     /// Records the disk with which each peer was first seen.
@@ -269,6 +270,11 @@ impl Introduction {
         };
         frame.extend(refused.to_string().as_bytes().iter().take(512));
         frame
+    }
+
+    /// Whether a refusal is [`RefusedPeer::DiskChanged`]. Only its text is sent, so that must stay.
+    pub(super) fn refuses_disk(&self, words: &str) -> bool {
+        words.starts_with(&format!("member {} has disk ", self.own))
     }
 
     /// Reads and checks the acceptor's answer.

@@ -151,6 +151,29 @@ async fn a_member_that_lost_its_data_directory_is_refused_by_its_peers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_majority_that_lost_its_data_directories_founds_no_cluster_beside_the_survivor() {
+    let mut cluster = Cluster::start(3).await;
+    let survivor = cluster.leader().await;
+    cluster.converge().await;
+    let lost = [1, 2].map(|it| (survivor + it) % 3);
+    for at in lost {
+        cluster.kill(at);
+        std::fs::remove_dir_all(&cluster.configs[at].data_dir).unwrap();
+    }
+    lost.iter().for_each(|at| cluster.restart(*at));
+    for at in lost {
+        // Three refusals take as long as many elections.
+        eventually("it was refused again and again", || {
+            let text = cluster.server(at).metrics_text();
+            (metric_sum(&text, "quorate_peer_refused_total") >= 3.0).then_some(())
+        })
+        .await;
+        let role = cluster.server(at).role_view();
+        assert_eq!((role.leader, role.term.0), (None, 0));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_data_directory_in_use_is_refused() {
     let cluster = Cluster::start(1).await;
     let mut config = cluster.configs[0].clone();

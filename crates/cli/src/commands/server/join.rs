@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_client::api::{MemberChange, MemberUpdate, ServerStatus};
-use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls};
+use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls, ErrorKind};
 use quorate_server::config::InitialMember;
 use quorate_server::{Joined, ServerConfig};
 
@@ -26,13 +26,18 @@ pub(super) async fn is_founder(config: &ServerConfig, context: &Context) -> anyh
         return Ok(before.member == founder.id);
     }
     let client = client(config, context)?;
-    Ok(
-        match tokio::time::timeout(ASK_TIMEOUT, client.status()).await {
-            Ok(Ok(status)) => status.members.iter().any(|it| it.id == founder.id),
-            // A cluster that exists refuses a founder's second disk.
-            _ => true,
-        },
-    )
+    match tokio::time::timeout(ASK_TIMEOUT, client.status()).await {
+        Ok(Ok(status)) => Ok(status.members.iter().any(|it| it.id == founder.id)),
+        // A guess would be written to the data directory.
+        Ok(Err(error)) if *error.kind() == ErrorKind::Denied => {
+            let message = format!("ask the members in --join: {error}");
+            Err(Failure::usage(message)
+                .with_hint("set QUORATE_USER and QUORATE_PASSWORD to a user who may see the status")
+                .into())
+        }
+        // Members that run refuse a founder's second disk.
+        _ => Ok(true),
+    }
 }
 
 /// Asks the cluster. The identity in the data directory takes precedence; the answer then only
@@ -188,5 +193,5 @@ fn client(config: &ServerConfig, context: &Context) -> anyhow::Result<Client> {
             server_name: None,
         });
     }
-    Ok(Client::lazy(&config.join, options)?)
+    Ok(context.as_user(Client::lazy(&config.join, options)?))
 }

@@ -1,0 +1,55 @@
+//! Keeps a server with an empty disk silent until it has asked each peer whether it had another
+//! disk before. Otherwise a majority that lost its disks would found a second, empty cluster beside
+//! the members that still have the data.
+
+use std::collections::BTreeSet;
+
+use quorate_types::ReplicaId;
+use tokio::sync::watch;
+
+#[derive(Debug)]
+struct Answers {
+    /// Peers that have neither answered nor failed to.
+    awaited: BTreeSet<ReplicaId>,
+    had_other_disk: bool,
+}
+
+/// Shared by the diallers to all peers.
+#[derive(Debug)]
+pub(crate) struct Probation(watch::Sender<Answers>);
+
+impl Probation {
+    /// Lasts until these peers were asked.
+    pub(crate) fn new(awaited: BTreeSet<ReplicaId>) -> Self {
+        let had_other_disk = false;
+        Self(watch::Sender::new(Answers {
+            awaited,
+            had_other_disk,
+        }))
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        let answers = self.0.borrow();
+        answers.awaited.is_empty() && !answers.had_other_disk
+    }
+
+    /// A peer has answered, or cannot be reached.
+    pub(super) fn note(&self, peer: ReplicaId, had_other_disk: bool) {
+        self.0.send_modify(|answers| {
+            if answers.awaited.remove(&peer) && had_other_disk {
+                answers.had_other_disk = true;
+                tracing::error!(
+                    peer = peer.0,
+                    "a peer knows this member with another disk, so it takes no part: see docs/operating/errors.md"
+                );
+            }
+        });
+    }
+
+    /// Waits until this server may send. If it had another disk, that is never.
+    pub(super) async fn over(&self) {
+        let mut answers = self.0.subscribe();
+        let over = answers.wait_for(|it| it.awaited.is_empty() && !it.had_other_disk);
+        over.await.expect("self holds the sender");
+    }
+}
