@@ -20,6 +20,7 @@ mod history;
 mod image;
 mod index;
 mod read;
+mod trim;
 mod txn;
 
 #[cfg(test)]

@@ -138,6 +138,11 @@ pub enum OverloadCommand {
         /// Requests a second, at each server.
         per_second: u32,
     },
+    /// Drops the changes of Quorate's own keys before a revision.
+    TrimOwnKeys {
+        /// The revision.
+        before: u64,
+    },
 }
 
 impl Subcommand for OverloadCommand {
@@ -151,7 +156,8 @@ impl Subcommand for OverloadCommand {
             Self::Begin { .. }
             | Self::Renew { .. }
             | Self::End { .. }
-            | Self::SlowLeader { .. } => Needs::Nothing,
+            | Self::SlowLeader { .. }
+            | Self::TrimOwnKeys { .. } => Needs::Nothing,
             Self::Pin(_) => Needs::Right(Action::Operate, ""),
             Self::LimitRate { .. } => Needs::Right(Action::ChangeAccess, ""),
         }
@@ -163,7 +169,7 @@ impl Subcommand for OverloadCommand {
             Self::End { server } => Message::OverloadOver { server },
             Self::Pin(mode) => Message::PinMode { mode },
             Self::LimitRate { user, per_second } => Message::LimitRate { user, per_second },
-            Self::Renew { .. } | Self::SlowLeader { .. } => return None,
+            Self::Renew { .. } | Self::SlowLeader { .. } | Self::TrimOwnKeys { .. } => return None,
         };
         Some((what, Vec::new()))
     }
@@ -172,12 +178,18 @@ impl Subcommand for OverloadCommand {
         match self {
             Self::Begin { why, .. } | Self::Renew { why, .. } => why.len(),
             Self::LimitRate { user, .. } => user.as_str().len(),
-            Self::End { .. } | Self::SlowLeader { .. } | Self::Pin(_) => 0,
+            Self::End { .. }
+            | Self::SlowLeader { .. }
+            | Self::Pin(_)
+            | Self::TrimOwnKeys { .. } => 0,
         }
     }
 
-    fn effort(&self, _: &State) -> usize {
-        1
+    fn effort(&self, state: &State) -> usize {
+        match self {
+            Self::TrimOwnKeys { before } => 1 + state.kv.trim_effort(*before),
+            _ => 1,
+        }
     }
 
     fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
@@ -197,6 +209,7 @@ impl Subcommand for OverloadCommand {
                     at: now,
                 });
             }
+            Self::TrimOwnKeys { before } => state.kv.trim(before),
             Self::Pin(mode) => overload.pin = mode.map(|it| (it, envelope.principal.clone())),
             Self::LimitRate {
                 user,

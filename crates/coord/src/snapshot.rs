@@ -54,7 +54,7 @@ impl Serialize for Image {
         let has_access = self.first.feature_level >= FEATURE_LEVEL_OF_ACCESS;
         let has_planners = self.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS;
         let mut parts =
-            to.serialize_tuple(1 + 5 * usize::from(has_access) + 5 * usize::from(has_planners))?;
+            to.serialize_tuple(1 + 5 * usize::from(has_access) + 6 * usize::from(has_planners))?;
         parts.serialize_element(&self.first)?;
         if has_access {
             parts.serialize_element(&self.access)?;
@@ -69,6 +69,7 @@ impl Serialize for Image {
             parts.serialize_element(self.access.level3_part())?;
             parts.serialize_element(&self.operations.level3_part())?;
             parts.serialize_element(&self.overload)?;
+            parts.serialize_element(&self.first.kv.level3_part())?;
         }
         parts.end()
     }
@@ -115,12 +116,14 @@ impl<'de> Deserialize<'de> for Image {
                     let loaded = Arc::make_mut(&mut image.operations).load_level3_part(part);
                     loaded.map_err(A::Error::custom)?;
                     image.overload = parts.next_element()?.ok_or_else(|| missing(10))?;
+                    let part = parts.next_element()?.ok_or_else(|| missing(11))?;
+                    image.first.kv.load_level3_part(part);
                 }
                 Ok(image)
             }
         }
 
-        from.deserialize_tuple(11, Parts)
+        from.deserialize_tuple(12, Parts)
     }
 }
 

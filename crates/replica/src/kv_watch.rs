@@ -37,6 +37,10 @@ pub trait KvLog {
     fn revision(&self) -> u64;
     /// The last compaction's revision. Its own changes are still there, as in etcd.
     fn compacted(&self) -> u64;
+    /// The same for watches that include Quorate's own keys, whose history may begin later.
+    fn own_compacted(&self) -> u64 {
+        self.compacted()
+    }
     /// The changes from a revision on, in order. Not before [`compacted`](Self::compacted).
     fn changes(&self, from: u64) -> impl Iterator<Item = &KvChange>;
     /// A key at a revision; `None` if that was compacted.
@@ -50,6 +54,10 @@ impl KvLog for KvStore {
 
     fn compacted(&self) -> u64 {
         self.compacted()
+    }
+
+    fn own_compacted(&self) -> u64 {
+        self.own_compacted()
     }
 
     fn changes(&self, from: u64) -> impl Iterator<Item = &KvChange> {
@@ -328,8 +336,8 @@ impl<W: Clone> KvWatches<W> {
         if newest <= self.dispatched {
             return false;
         }
-        if self.dispatched + 1 < log.compacted() {
-            self.leap(log.compacted(), woken);
+        if self.dispatched + 1 < log.own_compacted() {
+            self.leap(log.own_compacted(), woken);
         }
         let watches = &self.watches;
         let Piece {
@@ -459,7 +467,7 @@ impl<W: Clone> KvWatches<W> {
             let Some(watch) = self.watches.get_mut(&key) else {
                 continue;
             };
-            let id = watch.id;
+            let (id, compacted) = (watch.id, compacted.of(&watch.keys));
             if watch.filter.next_revision < compacted {
                 self.remove(key);
                 notices.push(KvNotice::Compacted { id, compacted });

@@ -4,6 +4,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
+use quorate_client::kv::{KeyRange, KvWatchEvent, WatchOptions};
 use quorate_client::{Client, ClientOptions, NodeName, NodeSpec, SessionOptions};
 use rustix::process::Signal;
 
@@ -61,8 +62,11 @@ async fn a_limited_user_gets_its_rate_and_the_sdk_waits_for_it() {
 }
 
 #[test]
-fn changes_of_leader_do_not_fill_the_key_space() {
-    let cluster = Cluster::start_with(&["--quota-backend-bytes", "100000"]);
+fn changes_of_leader_do_not_fill_the_key_space_and_users_keep_their_history() {
+    let mut cluster = Cluster::start_with(&["--quota-backend-bytes", "100000"]);
+    for value in ["first", "second"] {
+        cluster.run(&["kv", "put", "k", value]).ok();
+    }
     let groups: Vec<_> = (0..50).map(|it| format!("orders/{it}")).collect();
     let groups = Vec::from_iter(groups.iter().map(String::as_str));
     cluster
@@ -80,6 +84,22 @@ fn changes_of_leader_do_not_fill_the_key_space() {
         .then_some(())
     });
     cluster.run(&["kv", "put", "a", "b"]).ok();
+    cluster.kill_server(0);
+    cluster.start_server(0);
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let client = Client::lazy([cluster.endpoint(0)], ClientOptions::default()).unwrap();
+        for (prefix, is_kept) in [("k", true), ("/quorate/", false), ("", false)] {
+            let options = WatchOptions {
+                start_revision: 2,
+                ..WatchOptions::of(KeyRange::prefix(prefix))
+            };
+            let mut watch = client.kv().watch(options).await.unwrap();
+            match watch.next().await.unwrap() {
+                Ok(KvWatchEvent::Changes { events, .. }) => assert!(is_kept && events.len() == 2),
+                other => assert!(!is_kept, "{other:?}"),
+            }
+        }
+    });
 }
 
 #[test]

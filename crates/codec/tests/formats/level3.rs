@@ -127,6 +127,7 @@ pub(crate) fn commands() -> Vec<Command> {
             server: ReplicaId(1),
             delay_us: 30_000,
         }),
+        Command::Overload(OverloadCommand::TrimOwnKeys { before: 2 }),
         Command::Overload(OverloadCommand::Pin(Some(ClusterMode::Degraded))),
         Command::Overload(OverloadCommand::Pin(Some(ClusterMode::Normal))),
         Command::Overload(OverloadCommand::LimitRate {

@@ -36,12 +36,12 @@ impl KvStore {
             return false;
         }
         for _ in 0..budget {
-            if !self.is_sweepable() {
+            let Some(history) = self.sweepable() else {
                 break;
-            }
-            self.index.forget_first();
+            };
+            self.index.forget_first(history);
         }
-        if self.is_sweepable() {
+        if self.sweepable().is_some() {
             return true;
         }
         // Watches may still read the changes of the compacted revision, but nobody reads the
@@ -59,12 +59,13 @@ impl KvStore {
         if self.swept == compacted {
             return 1;
         }
-        1 + self.log_position(compacted + 1) - self.log_position(compacted)
+        1 + self.index.position(compacted + 1) - self.index.position(compacted)
     }
 
-    fn is_sweepable(&self) -> bool {
-        let first = self.log().front();
-        first.is_some_and(|first| first.change.mod_revision() < self.compacted())
+    /// The history that has the oldest change, if that is compacted.
+    fn sweepable(&self) -> Option<usize> {
+        let (revision, history) = self.index.first()?;
+        (revision < self.compacted()).then_some(history)
     }
 }
 

@@ -66,6 +66,27 @@ impl History {
         self.last + 1 - self.log.len() as u64
     }
 
+    /// The number of changes in the log before a revision.
+    pub(super) fn position(&self, revision: u64) -> usize {
+        let (mut from, mut to) = (0, self.log.len());
+        let mut focus = self.log.focus();
+        while from < to {
+            let middle = from + (to - from) / 2;
+            if focus.index(middle).change.mod_revision() < revision {
+                from = middle + 1;
+            } else {
+                to = middle;
+            }
+        }
+        from
+    }
+
+    /// The changes from a revision on.
+    pub(super) fn changes(&self, from: u64) -> impl Iterator<Item = &KvChange> {
+        let focus = self.log.focus().narrow(self.position(from)..);
+        focus.into_iter().map(|filed| &filed.change)
+    }
+
     /// Whether the change itself is in the log, and not only its version still visible.
     pub(super) fn has(&self, filed: &Filed) -> bool {
         filed.number >= self.first()
@@ -259,7 +280,7 @@ mod tests {
             store.write_put(b"other", Value::default(), 0);
             store.seal();
         }
-        let history = &store.index.history;
+        let history = &store.index.histories[super::super::index::USERS];
         let newest = store.index.live.get(b"hot".as_slice()).unwrap();
         for revision in (2..store.revision()).step_by(97) {
             let (mut at, mut steps) = (&**newest, 0);

@@ -4,10 +4,11 @@
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Error as _, SeqAccess, Visitor};
-use serde::ser::SerializeStruct;
+use serde::ser::{SerializeSeq, SerializeStruct};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::index::Index;
+use super::history::History;
+use super::index::{Index, history_of};
 use super::value::Rests;
 use super::{KeyValue, KvChange, KvStore};
 
@@ -33,7 +34,10 @@ struct Log<'a>(&'a KvStore);
 
 impl Serialize for Log<'_> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(self.0.log().iter().map(|filed| &filed.change))
+        let index = &self.0.index;
+        let mut to = to.serialize_seq(Some(index.position(u64::MAX)))?;
+        (index.changes(0)).try_for_each(|change| to.serialize_element(change))?;
+        to.end()
     }
 }
 
@@ -68,6 +72,7 @@ impl<'de> Visitor<'de> for Fields {
             revision,
             compaction,
             swept,
+            own_compacted: 0,
             index: replay.index,
         };
         store.check_primary().map_err(A::Error::custom)?;
@@ -119,18 +124,20 @@ impl KvStore {
                 )
             },
         )?;
-        let last = self
-            .log()
-            .back()
-            .map_or(0, |last| last.change.mod_revision());
+        ensure(self.own_compacted <= self.revision, || {
+            format!(
+                "own keys are trimmed through revision {}",
+                self.own_compacted
+            )
+        })?;
+        let last = self.index.last();
         ensure(last <= self.revision, || {
             format!(
                 "a key changed at revision {last}, after the newest, {}",
                 self.revision
             )
         })?;
-        let first = self.log().front();
-        let first = first.map_or(u64::MAX, |first| first.change.mod_revision());
+        let first = self.index.first().map_or(u64::MAX, |(first, _)| first);
         ensure(self.swept <= first, || {
             format!(
                 "swept through revision {}, but the log has a change of {first}",
@@ -163,8 +170,8 @@ impl KvStore {
         for kv in self.base() {
             replay.add_base(kv.clone())?;
         }
-        for filed in self.log() {
-            replay.add_change(filed.change.clone())?;
+        for change in self.index.changes(0) {
+            replay.add_change(change.clone())?;
         }
         Ok(replay.index)
     }
@@ -172,12 +179,12 @@ impl KvStore {
     /// The versions whose own change is no longer in the log, by key. They were current when the
     /// log begins.
     fn base(&self) -> Vec<&KeyValue> {
-        let history = &self.index.history;
+        let histories = &self.index.histories;
         let live = self.index.live.values();
         let mut base: Vec<&KeyValue> = live
-            .filter(|live| !history.has(live))
+            .filter(|live| !histories[history_of(live.change.key())].has(live))
             .map(|live| live.version())
-            .chain(history.replaced())
+            .chain(histories.iter().flat_map(History::replaced))
             .collect();
         base.sort_by(|a, b| a.key.cmp(&b.key));
         base
@@ -192,8 +199,8 @@ struct Replay {
     rests: Rests,
     /// The revision of the log's first change.
     first: Option<u64>,
-    /// The highest revision so far.
-    last: u64,
+    /// The highest revision so far, in each history.
+    last: [u64; 2],
 }
 
 impl Replay {
@@ -208,7 +215,8 @@ impl Replay {
                 && (1..NUMBER_MAX).contains(&kv.version),
             || format!("impossible numbers: {kv:?}"),
         )?;
-        self.last = self.last.max(kv.mod_revision);
+        let last = &mut self.last[history_of(&kv.key)];
+        *last = kv.mod_revision.max(*last);
         self.rests.share(&mut kv);
         self.index.apply_base(kv);
         Ok(())
@@ -216,7 +224,8 @@ impl Replay {
 
     fn add_change(&mut self, change: KvChange) -> Result<(), String> {
         let (key, revision) = (change.key().clone(), change.mod_revision());
-        let last = std::mem::replace(&mut self.last, revision);
+        let last = std::mem::replace(&mut self.last[history_of(&key)], revision);
+        let last = last.max(self.index.last());
         ensure(last <= revision, || {
             format!("a change of revision {revision} follows one of {last}")
         })?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 
 use super::history::{Filed, History};
-use super::{Blob, KeyRange, KeyValue, KvChange};
+use super::{Blob, KeyRange, KeyValue, KvChange, OWN_PREFIX};
 
 pub(super) type Bounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 
@@ -33,14 +33,24 @@ impl KeyRange {
     }
 }
 
+/// Which of the two histories has a key's changes.
+pub(super) fn history_of(key: &[u8]) -> usize {
+    usize::from(key.starts_with(OWN_PREFIX))
+}
+
+pub(super) const USERS: usize = 0;
+pub(super) const OWN: usize = 1;
+
 /// # Invariants
+/// - No revision has changes in both histories.
 /// - `live` has the current version of each key.
 /// - `leases` has `(lease, key)` for each live key with a lease.
 /// - `size_bytes` is the sum of the footprints of the changes in the log, and of versions that are
 ///   only visible.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Index {
-    pub(super) history: History,
+    /// Of users' keys, and of the state machine's own, which can be trimmed alone.
+    pub(super) histories: [History; 2],
     pub(super) live: OrdMap<Blob, Arc<Filed>>,
     pub(super) leases: OrdSet<(u64, Blob)>,
     pub(super) size_bytes: u64,
@@ -49,13 +59,14 @@ pub(super) struct Index {
 impl Index {
     /// Adds the newest version of a key, which `make` derives from the one before.
     pub(super) fn put(&mut self, key: &[u8], make: impl FnOnce(Option<&KeyValue>) -> KeyValue) {
+        let history = &mut self.histories[history_of(key)];
         if let Some(live) = self.live.get_mut(key) {
             let change = KvChange::Put(make(Some(live.version())));
-            let put = self.history.file(change, Some(live));
+            let put = history.file(change, Some(live));
             let before = std::mem::replace(live, put.clone());
             self.account(Some(before.version()), &put.change);
         } else {
-            let put = self.history.file(KvChange::Put(make(None)), None);
+            let put = history.file(KvChange::Put(make(None)), None);
             self.live.insert(put.change.key().clone(), put.clone());
             self.account(None, &put.change);
         }
@@ -64,8 +75,9 @@ impl Index {
     /// Adds a deletion. The key is missing only in a log whose first changes were swept.
     pub(super) fn delete(&mut self, key: Blob, mod_revision: u64) {
         let before = self.live.remove(&key);
+        let history = &mut self.histories[history_of(&key)];
         let change = KvChange::Delete { key, mod_revision };
-        let gone = self.history.file(change, before.as_ref());
+        let gone = history.file(change, before.as_ref());
         let before = before.as_ref().map(|before| before.version());
         self.account(before, &gone.change);
     }
@@ -96,10 +108,38 @@ impl Index {
         self.live.insert(base.change.key().clone(), base);
     }
 
-    /// Takes the oldest change out of the log. Its version stays as long as it is visible.
-    pub(super) fn forget_first(&mut self) {
+    /// The revision of the oldest change, and the history that has it.
+    pub(super) fn first(&self) -> Option<(u64, usize)> {
+        let first = |at: usize| Some((self.histories[at].log.front()?.change.mod_revision(), at));
+        [USERS, OWN].into_iter().filter_map(first).min()
+    }
+
+    /// The revision of the newest change; 0 if there is none.
+    pub(super) fn last(&self) -> u64 {
+        let last = self.histories.iter().filter_map(|it| it.log.back());
+        last.map(|it| it.change.mod_revision()).max().unwrap_or(0)
+    }
+
+    /// The changes of both histories from a revision on, in order.
+    pub(super) fn changes(&self, from: u64) -> impl Iterator<Item = &KvChange> {
+        let [mut users, mut own] =
+            (self.histories.each_ref()).map(|it| it.changes(from).peekable());
+        std::iter::from_fn(move || match (users.peek(), own.peek()) {
+            (Some(user), Some(ours)) if ours.mod_revision() < user.mod_revision() => own.next(),
+            (Some(_), _) => users.next(),
+            (None, _) => own.next(),
+        })
+    }
+
+    /// The number of changes before a revision.
+    pub(super) fn position(&self, revision: u64) -> usize {
+        self.histories.iter().map(|it| it.position(revision)).sum()
+    }
+
+    /// Takes the oldest change out of a history. Its version stays as long as it is visible.
+    pub(super) fn forget_first(&mut self, history: usize) {
         let live = &self.live;
-        self.size_bytes -= self.history.forget_first(|first| {
+        self.size_bytes -= self.histories[history].forget_first(|first| {
             let held = live.get(first.change.key());
             held.is_some_and(|held| held.number == first.number)
         });
@@ -108,10 +148,12 @@ impl Index {
     /// Drops the versions that the changes of a revision replaced. All changes before this revision
     /// must have left the log.
     pub(super) fn forget_before(&mut self, revision: u64) {
-        let log = self.history.log.clone();
-        let own = log.iter().map(|filed| &filed.change);
-        for change in own.take_while(|change| change.mod_revision() == revision) {
-            self.size_bytes -= self.history.forget_base(change.key());
+        for history in &mut self.histories {
+            let log = history.log.clone();
+            let changes = log.iter().map(|filed| &filed.change);
+            for change in changes.take_while(|change| change.mod_revision() == revision) {
+                self.size_bytes -= history.forget_base(change.key());
+            }
         }
     }
 }

@@ -2,10 +2,10 @@
 
 use std::ops::Bound;
 
-use super::index::Bounds;
+use super::index::{Bounds, OWN, history_of};
 use super::{
-    Blob, KeyRange, KeyValue, KvChange, KvError, KvStore, Range, RangeReply, SortOrder, SortTarget,
-    Txn, TxnReply, Value,
+    Blob, KeyRange, KeyValue, KvChange, KvError, KvOp, KvStore, Range, RangeReply, SortOrder,
+    SortTarget, Txn, TxnReply, Value,
 };
 
 impl KvStore {
@@ -29,10 +29,13 @@ impl KvStore {
     /// A key at a revision. `None` also if the revision was compacted or does not exist yet.
     #[must_use]
     pub fn get_at(&self, key: &[u8], revision: u64) -> Option<KeyValue> {
-        if revision < self.compacted() || revision > self.revision {
+        let at = history_of(key);
+        // The last trimmed revision's versions are still there, as the next one's previous ones.
+        let is_trimmed = at == OWN && revision.saturating_add(1) < self.own_compacted;
+        if is_trimmed || revision < self.compacted() || revision > self.revision {
             return None;
         }
-        let history = &self.index.history;
+        let history = &self.index.histories[at];
         let newest = self
             .index
             .live
@@ -46,7 +49,7 @@ impl KvStore {
     /// # Errors
     /// [`KvError::Compacted`], [`KvError::FutureRevision`]: the revision cannot be read.
     pub fn range(&self, asked: &Range) -> Result<RangeReply, KvError> {
-        let at = self.readable(asked.revision)?;
+        let at = self.readable(asked)?;
         let Some(bounds) = asked.range.bounds() else {
             return Ok(RangeReply::default());
         };
@@ -98,12 +101,10 @@ impl KvStore {
         self.clone().execute_txn(txn, &|_| true)
     }
 
-    /// The changes from a revision on, in order. Those before [`KvStore::compacted`] are missing;
-    /// callers that need them must be told so.
+    /// The changes from a revision on, in order. Those before [`KvStore::compacted_in`] are
+    /// missing; callers that need them must be told so.
     pub fn changes(&self, from_revision: u64) -> impl Iterator<Item = &KvChange> {
-        let start = self.log_position(from_revision.max(self.compacted()));
-        let focus = self.log().focus().narrow(start..);
-        focus.into_iter().map(|filed| &filed.change)
+        self.index.changes(from_revision.max(self.compacted()))
     }
 
     /// The keys attached to a lease, in order.
@@ -129,6 +130,33 @@ impl KvStore {
         })
     }
 
+    /// The bytes of the keys and values that an operation's reads may find. `None` if one of its
+    /// ranges has more than `keys_max` keys, or is at a past revision.
+    #[must_use]
+    pub fn read_bytes(&self, op: &KvOp, keys_max: usize) -> Option<usize> {
+        let size = |kv: &KeyValue| kv.key.len() + kv.value_len();
+        let of = |range: &KeyRange, revision: i64| match u64::try_from(revision) {
+            Ok(past @ 1..) => (range.range_end.is_empty())
+                .then(|| self.get_at(&range.key, past).as_ref().map_or(0, size)),
+            _ => {
+                let bounds = range.bounds().into_iter();
+                let mut found = bounds.flat_map(|it| self.index.live.range::<_, [u8]>(it));
+                let first = found.by_ref().take(keys_max);
+                let bytes = first.map(|(_, live)| size(live.version())).sum();
+                found.next().is_none().then_some(bytes)
+            }
+        };
+        match op {
+            KvOp::Range(read) => of(&read.range, read.revision),
+            KvOp::Txn(txn) => {
+                let compared = txn.compare.iter().map(|it| of(&it.range, 0).map(|_| 0));
+                let ops = txn.success.iter().chain(&txn.failure);
+                (compared.chain(ops.map(|op| self.read_bytes(op, keys_max)))).sum()
+            }
+            KvOp::Put(_) | KvOp::DeleteRange(_) => Some(0),
+        }
+    }
+
     /// The leases that have keys, in order.
     pub fn leases(&self) -> impl Iterator<Item = u64> {
         let mut last = None;
@@ -140,8 +168,8 @@ impl KvStore {
     }
 
     /// The revision to read at; `None` for the newest.
-    fn readable(&self, asked: i64) -> Result<Option<u64>, KvError> {
-        let asked = match u64::try_from(asked) {
+    fn readable(&self, read: &Range) -> Result<Option<u64>, KvError> {
+        let asked = match u64::try_from(read.revision) {
             Err(_) | Ok(0) => return Ok(None),
             Ok(asked) => asked,
         };
@@ -149,27 +177,12 @@ impl KvStore {
             let now = self.revision;
             return Err(KvError::FutureRevision { asked, now });
         }
-        if asked < self.compacted() {
-            let compacted = self.compacted();
+        let compacted = self.compacted_in(&read.range);
+        if asked < compacted {
             return Err(KvError::Compacted { asked, compacted });
         }
         let is_now = asked == self.revision && !self.is_writing();
         Ok((!is_now).then_some(asked))
-    }
-
-    /// The number of changes in the log before a revision.
-    pub(super) fn log_position(&self, revision: u64) -> usize {
-        let (mut from, mut to) = (0, self.log().len());
-        let mut focus = self.log().focus();
-        while from < to {
-            let middle = from + (to - from) / 2;
-            if focus.index(middle).change.mod_revision() < revision {
-                from = middle + 1;
-            } else {
-                to = middle;
-            }
-        }
-        from
     }
 
     /// The first `limit` current versions within the bounds, and the number of all.
@@ -187,12 +200,12 @@ impl KvStore {
 
     /// The versions within the bounds at a revision, by key.
     pub(super) fn scan_at(&self, bounds: Bounds<'_>, revision: u64) -> Vec<&KeyValue> {
-        let history = &self.index.history;
+        let histories = &self.index.histories;
         let live = self.index.live.range::<_, [u8]>(bounds);
-        let gone = history.gone().range::<_, [u8]>(bounds);
+        let gone = (histories.iter()).flat_map(|it| it.gone().range::<_, [u8]>(bounds));
         let mut found: Vec<&KeyValue> = live
             .chain(gone)
-            .filter_map(|(_, newest)| history.version_at(newest, revision))
+            .filter_map(|(key, newest)| histories[history_of(key)].version_at(newest, revision))
             .collect();
         found.sort_by(|a, b| a.key.cmp(&b.key));
         found

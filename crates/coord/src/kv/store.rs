@@ -3,11 +3,6 @@
 //!
 //! `txn` and `compact` check requests before they write anything.
 
-use std::sync::Arc;
-
-use imbl::Vector;
-
-use super::history::Filed;
 use super::index::Index;
 use super::{Blob, KeyValue, KvChange, Value};
 
@@ -63,7 +58,8 @@ impl KvChange {
 ///
 /// # Invariants
 /// - `swept <= compacted <= revision`; `revision` and `compaction` never decrease.
-/// - The history has every change after `swept`. Of those below `compaction`, a prefix may be gone.
+/// - The history has every change after `swept`, of own keys only from `own_compacted` on. Of those
+/// below `compaction`, a prefix may be gone.
 /// - `index` is derived from its log and from the versions that were current at its start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KvStore {
@@ -72,6 +68,8 @@ pub struct KvStore {
     pub(super) compaction: Option<u64>,
     /// The last compaction whose memory was freed.
     pub(super) swept: u64,
+    /// The changes of own keys before this revision were trimmed. Stored from feature level 3 on.
+    pub(super) own_compacted: u64,
     pub(super) index: Index,
 }
 
@@ -89,6 +87,7 @@ impl KvStore {
             revision: 1,
             compaction: None,
             swept: 0,
+            own_compacted: 0,
             index: Index::default(),
         }
     }
@@ -207,15 +206,9 @@ impl KvStore {
         true
     }
 
-    /// The changes since the last sweep.
-    pub(super) fn log(&self) -> &Vector<Arc<Filed>> {
-        &self.index.history.log
-    }
-
     /// Whether the next revision has changes.
     pub(super) fn is_writing(&self) -> bool {
-        let last = self.log().back();
-        last.is_some_and(|last| last.change.mod_revision() > self.revision)
+        self.index.last() > self.revision
     }
 
     /// Ends the next revision, if it has changes.

@@ -174,10 +174,12 @@ impl KvStore {
                 now: self.revision,
             });
         }
-        if range.revision != 0 && range.revision < oldest {
+        let compacted = self.compacted_in(&range.range);
+        let is_trimmed = u64::try_from(range.revision).is_ok_and(|it| it < compacted);
+        if range.revision != 0 && (range.revision < oldest || is_trimmed) {
             return Err(KvError::Compacted {
                 asked: u64::try_from(range.revision).unwrap_or(0),
-                compacted: self.compacted(),
+                compacted,
             });
         }
         Ok(())

@@ -23,8 +23,21 @@ pub struct KvCaught {
     /// Everything through this revision was read.
     pub(super) through: u64,
     /// Watches whose next revision is older have lost changes.
-    pub(super) compacted: u64,
+    pub(super) compacted: Compacted,
     pub(super) found: BTreeMap<WatchKey, Vec<Arc<KvEvent>>>,
+}
+
+/// Where the histories of users' keys and of Quorate's own begin.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Compacted {
+    users: u64,
+    own: u64,
+}
+
+impl Compacted {
+    pub(super) fn of(self, keys: &Keys) -> u64 {
+        if keys.has_own() { self.own } else { self.users }
+    }
 }
 
 impl KvCatchUp {
@@ -46,11 +59,12 @@ impl KvCatchUp {
     /// Reads one piece of the newest version.
     #[must_use]
     pub fn scan(self, log: &impl KvLog) -> KvCaught {
-        let compacted = log.compacted();
+        let (users, own) = (log.compacted(), log.own_compacted());
+        let compacted = Compacted { users, own };
         let mut index = Index::default();
         let mut from = u64::MAX;
         for (key, (keys, filter)) in &self.watches {
-            if filter.next_revision >= compacted {
+            if filter.next_revision >= compacted.of(keys) {
                 index.insert(keys, *key);
                 from = from.min(filter.next_revision);
             }

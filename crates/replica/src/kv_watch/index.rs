@@ -4,7 +4,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_coord::kv::Blob;
+use quorate_coord::kv::{Blob, OWN_PREFIX};
 
 use super::WatchKey;
 
@@ -33,6 +33,19 @@ pub(super) enum Keys {
     One(Blob),
     /// All keys from the first until before the end.
     From(Blob, End),
+}
+
+impl Keys {
+    /// Whether they may include keys of Quorate's own.
+    pub(super) fn has_own(&self) -> bool {
+        match self {
+            Self::One(key) => key.starts_with(OWN_PREFIX),
+            Self::From(key, end) => {
+                key.starts_with(OWN_PREFIX)
+                    || (key.as_bytes() < OWN_PREFIX && end.is_past(OWN_PREFIX))
+            }
+        }
+    }
 }
 
 /// Finds the watches of a key.

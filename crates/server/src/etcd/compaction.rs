@@ -89,7 +89,7 @@ pub(crate) async fn compact_forever(etcd: Etcd, mode: AutoCompaction) {
 impl Etcd {
     /// Compacts on the server's own behalf. If that fails, a later round tries again, on whichever
     /// server leads then.
-    pub(super) async fn compact_through(&self, through: u64) {
+    async fn compact_through(&self, through: u64) {
         let own = Caller::own();
         let command = Command::CompactKv {
             caller: own.user.clone(),

@@ -71,7 +71,7 @@ impl Etcd {
         let header = self.header(version.state.kv().revision());
         self.aside(caller, move || {
             let store = version.state.kv();
-            let (now, compacted) = (store.revision(), store.compacted());
+            let (now, compacted) = (store.revision(), store.own_compacted());
             let asked = u64::try_from(revision).unwrap_or(0);
             if asked > now {
                 return Err(errors::of_kv(&KvError::FutureRevision { asked, now }));

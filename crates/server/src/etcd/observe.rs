@@ -129,11 +129,10 @@ impl Leaders {
     /// # Errors
     /// [`KvError::Compacted`]: some of them are gone.
     fn catch_up(&mut self, store: &KvStore) -> Result<(), KvError> {
-        if store.compacted() > self.next {
-            return Err(KvError::Compacted {
-                asked: self.next,
-                compacted: store.compacted(),
-            });
+        let compacted = store.compacted_in(&below(&self.prefix).range);
+        if compacted > self.next {
+            let asked = self.next;
+            return Err(KvError::Compacted { asked, compacted });
         }
         let missed = store.changes(self.next);
         let missed = missed.filter(|change| change.key().starts_with(&self.prefix));

@@ -137,7 +137,7 @@ impl Table {
         if self.keys.is_empty() && self.prefixes.is_empty() {
             return;
         }
-        if store.compacted() > from {
+        if store.own_compacted() > from {
             // A snapshot was installed, and the changes before it are unknown: wake everybody.
             let all = self.keys.values().flatten();
             all.for_each(|(_, woken)| woken.notify_one());
