@@ -9,11 +9,13 @@ pub(crate) mod turn;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use metrics::{Gauge, Histogram};
 use quorate_coord::State;
+use quorate_coord::kv::KvCaller;
 use quorate_replica::Refusal;
 use quorate_replica::admission::{
     Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost, wait_limit,
@@ -29,6 +31,11 @@ use crate::metrics::Metrics;
 const WAITING_BYTES_MAX: u64 = 256 << 20;
 /// An answer of this size is bulk. It stays in memory until its client has read it.
 const BULK_ANSWER_BYTES: usize = 1 << 20;
+/// An answer of this size waits for admission, and is encoded on another thread. For smaller ones
+/// the hand-over would take longer than the encoding.
+pub(crate) const LARGE_BYTES: usize = 64 << 10;
+/// While memory is short, large answers are refused once clients have this much left to read.
+const UNSENT_BYTES_MAX: usize = 16 << 20;
 /// How many callers an overload names.
 const HEAVIEST: usize = 3;
 
@@ -46,6 +53,12 @@ pub(crate) struct Origin {
 tokio::task_local! {
     /// Set while a client's call is served. The API's released `Caller` cannot get more fields.
     pub(crate) static ORIGIN: Origin;
+}
+
+/// Whose share a call uses. Without access control, only the key space knows users of passwords.
+pub(crate) fn sharer(user: Option<&KvCaller>, principal: &Principal) -> Principal {
+    let user = user.filter(|it| it.user != principal.as_str());
+    (user.and_then(|it| Principal::new(&it.user).ok())).unwrap_or_else(|| principal.clone())
 }
 
 /// One class's capacity and queue.
@@ -85,6 +98,18 @@ impl Drop for Seat {
     }
 }
 
+/// Counts an answer as unread by its client, until this is dropped.
+pub(crate) struct Unsent {
+    total: Arc<AtomicUsize>,
+    bytes: usize,
+}
+
+impl Drop for Unsent {
+    fn drop(&mut self) {
+        self.total.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
 /// A place in a queue. A call that is cancelled leaves it, even if it was admitted meanwhile.
 struct Waiting<'a> {
     share: &'a Share,
@@ -106,6 +131,7 @@ impl Drop for Waiting<'_> {
 pub(crate) struct Admission {
     shares: [Arc<Share>; 4],
     memory: Memory,
+    unsent_bytes: Arc<AtomicUsize>,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
@@ -124,6 +150,7 @@ impl Admission {
         let admission = Self {
             shares,
             memory,
+            unsent_bytes: Arc::default(),
             buckets: Mutex::default(),
             metrics,
         };
@@ -184,10 +211,23 @@ impl Admission {
 
     /// Refuses a read's large answer while memory is short.
     pub(crate) fn check_answer(&self, bytes: usize) -> Result<(), Refusal> {
-        match bytes >= BULK_ANSWER_BYTES && self.memory.pressure() >= Pressure::Short {
+        let is_bulk = bytes >= BULK_ANSWER_BYTES && self.memory.pressure() >= Pressure::Short;
+        match is_bulk || (bytes >= LARGE_BYTES && self.has_backlog()) {
             true => Err(self.refuse(Class::RangeReads)),
             false => Ok(()),
         }
+    }
+
+    /// Whether unread answers take memory that is short.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.unsent_bytes.load(Ordering::Relaxed) >= UNSENT_BYTES_MAX
+            && self.memory.pressure() >= Pressure::Short
+    }
+
+    pub(crate) fn unsent(&self, bytes: usize) -> Unsent {
+        let total = Arc::clone(&self.unsent_bytes);
+        total.fetch_add(bytes, Ordering::Relaxed);
+        Unsent { total, bytes }
     }
 
     /// Waits until a watch may read old changes. It cannot be refused, so it lines up again, behind
@@ -337,6 +377,18 @@ mod tests {
         lock(strain).note(clock::now() + Duration::from_secs(1), None);
         let why = admission.overload().unwrap();
         assert_eq!(why, "range reads wait or are refused; 1 of \"batch\"");
+    }
+
+    #[test]
+    fn unread_answers_stop_further_large_ones_while_memory_is_short() {
+        let (admission, _) = start();
+        let unread = admission.unsent(UNSENT_BYTES_MAX);
+        assert!(admission.check_answer(LARGE_BYTES).is_ok());
+        admission.memory.note(750 << 20);
+        assert!(admission.check_answer(LARGE_BYTES).is_err());
+        assert!(admission.check_answer(LARGE_BYTES - 1).is_ok());
+        drop(unread);
+        assert!(admission.check_answer(LARGE_BYTES).is_ok());
     }
 
     #[tokio::test]

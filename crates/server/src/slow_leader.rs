@@ -21,6 +21,8 @@ const SLOW_FROM: Duration = Duration::from_millis(10);
 const FASTER: u32 = 4;
 /// A leader that is still slow says so again after this long.
 const REPEAT_MS: u64 = 120_000;
+/// Its successor says so only after this long, since leading itself may be what slows a server.
+const PAUSE_MS: u64 = 1_800_000;
 /// Followers ask one after the other, so that the second finds the work done.
 const TURN: Duration = Duration::from_secs(2);
 
@@ -52,14 +54,17 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
         };
         api.metrics.own_delay_seconds.set(delay.as_secs_f64());
         let leader = api.role.borrow().leader;
-        let said = {
+        let (said, now) = {
             let version = api.publisher.version();
-            let (said, now) = (
+            (
                 version.state.overload().slow_leader,
                 version.cluster_time_now(),
-            );
-            said.filter(|it| Some(it.server) == leader && now.ms_since(it.at) < REPEAT_MS)
+            )
         };
+        if said.is_some_and(|it| Some(it.server) != leader && now.ms_since(it.at) < PAUSE_MS) {
+            continue;
+        }
+        let said = said.filter(|it| now.ms_since(it.at) < REPEAT_MS);
         let configuration = api.membership.borrow().configuration.clone();
         let voters = configuration.voters();
         match said {

@@ -1,4 +1,5 @@
-//! Lets streams of watches catch up in turns. Side by side, many would all miss their deadlines.
+//! Lets long streams send in turns: watches that catch up, and ranges. Side by side, many would all
+//! miss their deadlines.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,12 +7,14 @@ use std::time::Duration;
 
 use quorate_types::Principal;
 use tokio::sync::Notify;
+use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Admission, ORIGIN, Origin};
 
-/// A turn ends after this long, so that a client that reads slowly holds up nobody for longer.
 const TURN: Duration = Duration::from_millis(500);
+/// A turn ends early if no piece was asked for in this time: its client reads slowly.
+const IDLE_MAX: Duration = Duration::from_millis(25);
 
 /// One stream's right to read old changes.
 pub(crate) struct Turn {
@@ -21,8 +24,14 @@ pub(crate) struct Turn {
     wake: Arc<Notify>,
     /// Whether the stream has had the one piece that needs no turn.
     is_behind: bool,
-    /// The task that acquires and holds this stream's seat, and a flag set once it has the seat.
-    asked: Option<(AbortOnDropHandle<()>, Arc<AtomicBool>)>,
+    /// The task that acquires and holds this stream's seat.
+    asked: Option<(AbortOnDropHandle<()>, Arc<Progress>)>,
+}
+
+#[derive(Default)]
+struct Progress {
+    has_begun: AtomicBool,
+    piece_asked: Notify,
 }
 
 impl Turn {
@@ -48,19 +57,44 @@ impl Turn {
         if !std::mem::replace(&mut self.is_behind, true) {
             return true;
         }
-        if let Some((_, has_begun)) = self.asked.as_ref().filter(|(task, _)| !task.is_finished()) {
-            return has_begun.load(Ordering::Acquire);
+        if let Some((_, progress)) = self.asked.as_ref().filter(|(task, _)| !task.is_finished()) {
+            progress.piece_asked.notify_one();
+            return progress.has_begun.load(Ordering::Acquire);
         }
         let (admission, user) = (Arc::clone(&self.admission), self.user.clone());
-        let (wake, has_begun) = (Arc::clone(&self.wake), Arc::new(AtomicBool::new(false)));
-        let begin = Arc::clone(&has_begun);
+        let (wake, progress) = (Arc::clone(&self.wake), Arc::<Progress>::default());
+        let shared = Arc::clone(&progress);
         let task = tokio::spawn(ORIGIN.scope(self.origin, async move {
             let _seat = admission.admit_catch_up(&user).await;
-            begin.store(true, Ordering::Release);
+            shared.has_begun.store(true, Ordering::Release);
             wake.notify_one();
-            tokio::time::sleep(TURN).await;
+            let idle = async {
+                while timeout(IDLE_MAX, shared.piece_asked.notified())
+                    .await
+                    .is_ok()
+                {}
+            };
+            let _ = timeout(TURN, idle).await;
         }));
-        self.asked = Some((AbortOnDropHandle::new(task), has_begun));
+        self.asked = Some((AbortOnDropHandle::new(task), progress));
         false
+    }
+}
+
+/// The turns of a stream that has nothing else to wait for.
+pub(crate) struct Pace(Turn);
+
+impl Pace {
+    /// Call it while the stream's request is served.
+    pub(crate) fn new(admission: Arc<Admission>, user: Principal) -> Self {
+        Self(Turn::new(admission, user, Arc::default()))
+    }
+
+    /// Waits until the stream may send a piece.
+    pub(crate) async fn next_piece(&mut self) {
+        while !self.0.may_scan() {
+            self.0.wake.notified().await;
+        }
+        tokio::task::yield_now().await;
     }
 }

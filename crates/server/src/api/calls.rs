@@ -7,7 +7,7 @@ use quorate_replica::admission::WriteCost;
 use quorate_replica::{Proposal, Refusal, Request, Response, Status};
 use tokio::sync::oneshot;
 
-use crate::admission::{Admission, Seat};
+use crate::admission::{Admission, Seat, sharer};
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
 use crate::threads::inbox::{Call, Inbox, REFUSED, Responder};
@@ -58,11 +58,11 @@ impl Calls {
             Command::Kv { caller, .. } | Command::GrantLease { caller, .. } => caller.as_ref(),
             _ => None,
         };
-        let user = user.map_or(proposal.principal.as_str(), |it| &it.user);
-        self.admission.check_rate(&version.state, user)?;
+        let user = sharer(user, &proposal.principal);
+        self.admission.check_rate(&version.state, user.as_str())?;
         // A waiting call must not keep an old version in memory.
         drop(version);
-        let seat = self.admission.admit_write(&proposal.principal, cost);
+        let seat = self.admission.admit_write(&user, cost);
         seat.await.map(Some)
     }
 

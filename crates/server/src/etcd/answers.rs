@@ -14,16 +14,26 @@ use tokio::sync::mpsc;
 use tonic::Status;
 
 use super::{Caller, Etcd, MESSAGE_BYTES_MAX, errors};
-use crate::admission::Seat;
-
-/// Answers of this size are encoded on another thread. For smaller ones the hand-over would take
-/// longer than the encoding.
-const LARGE_BYTES: usize = 64 * 1024;
+pub(super) use crate::admission::LARGE_BYTES;
+use crate::admission::{Seat, Unsent};
 
 /// Marks an answer as large, and holds its read's seat until it is encoded.
 #[derive(Clone)]
 struct Large {
     _seat: Option<Arc<Seat>>,
+    unsent: Arc<Unsent>,
+}
+
+/// A piece of a large answer, which counts as unsent until HTTP/2 drops it.
+struct Piece {
+    bytes: Bytes,
+    _unsent: Arc<Unsent>,
+}
+
+impl AsRef<[u8]> for Piece {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
 }
 
 impl Etcd {
@@ -35,32 +45,35 @@ impl Etcd {
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
         let admission = Arc::clone(&self.api.calls.admission);
-        let seat = admission.admit_read(&caller.principal).await;
+        let seat = admission.admit_read(&caller.sharer()).await;
         let checked = move || {
             let (answer, bytes) = work()?;
             admission.check_answer(bytes).map_err(errors::of_refusal)?;
             Ok((answer, bytes))
         };
-        build_aside(Some(seat.map_err(errors::of_refusal)?), checked).await
+        (self.build_aside(Some(seat.map_err(errors::of_refusal)?), checked)).await
     }
-}
 
-/// Builds an answer on a blocking thread. That of a write has no seat, since it cannot be refused.
-pub(super) async fn build_aside<T: Send + 'static>(
-    seat: Option<Seat>,
-    work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
-) -> Result<tonic::Response<T>, Status> {
-    // The thread keeps the seat, because it goes on although its caller has left.
-    let (built, seat) = tokio::task::spawn_blocking(move || (work(), seat))
-        .await
-        .map_err(|_| Status::internal("quorate: the read failed; see the server's log"))?;
-    let (answer, bytes) = built?;
-    let mut response = tonic::Response::new(answer);
-    if bytes >= LARGE_BYTES {
-        let _seat = seat.map(Arc::new);
-        response.extensions_mut().insert(Large { _seat });
+    /// Builds an answer on a blocking thread. That of a write has no seat, since it cannot be
+    /// refused.
+    pub(super) async fn build_aside<T: Send + 'static>(
+        &self,
+        seat: Option<Seat>,
+        work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
+    ) -> Result<tonic::Response<T>, Status> {
+        // The thread keeps the seat, because it goes on although its caller has left.
+        let (built, seat) = tokio::task::spawn_blocking(move || (work(), seat))
+            .await
+            .map_err(|_| Status::internal("quorate: the read failed; see the server's log"))?;
+        let (answer, bytes) = built?;
+        let mut response = tonic::Response::new(answer);
+        if bytes >= LARGE_BYTES {
+            let (_seat, unsent) = (seat.map(Arc::new), self.api.calls.admission.unsent(bytes));
+            let unsent = Arc::new(unsent);
+            response.extensions_mut().insert(Large { _seat, unsent });
+        }
+        Ok(response)
     }
-    Ok(response)
 }
 
 pub(super) fn finish(mut response: Response<Body>) -> Response<Body> {
@@ -79,9 +92,17 @@ fn encode_aside(mut body: Body, place: Large) -> Body {
     let handle = tokio::runtime::Handle::current();
     tokio::task::spawn_blocking(move || {
         handle.block_on(async move {
-            let _place = place;
+            let place = place;
+            let counted = |bytes| {
+                let _unsent = Arc::clone(&place.unsent);
+                Bytes::from_owner(Piece { bytes, _unsent })
+            };
             while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
-                if sender.send(frame).await.is_err() {
+                if sender
+                    .send(frame.map(|it| it.map_data(counted)))
+                    .await
+                    .is_err()
+                {
                     return; // the client has gone
                 }
             }

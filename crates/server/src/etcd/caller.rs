@@ -15,6 +15,7 @@ use tonic::{Request, Status};
 
 use super::token::Shown;
 use super::{Etcd, errors};
+use crate::admission::sharer;
 use crate::api::ApiState;
 
 /// Metadata field: a read waits until this server has this key-value revision.
@@ -114,6 +115,11 @@ impl Caller {
             min_revision: 0,
             credential: Credential::Own,
         }
+    }
+
+    /// Whose share of the server's capacity the call uses.
+    pub(crate) fn sharer(&self) -> Principal {
+        sharer(self.user.as_ref(), &self.principal)
     }
 
     /// The user by a given version of users and roles. A read is checked against the version that

@@ -3,18 +3,22 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use quorate_coord::kv::{self, KvOp, KvOpReply, Range, RangeReply, Txn, TxnReply};
+use quorate_coord::kv::{self, KvOp, KvOpReply, KvStore, Range, RangeReply, Txn, TxnReply};
 use quorate_coord::{Command, Reply, State};
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::kv_server::Kv;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
+use super::answers::LARGE_BYTES;
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
+use crate::admission::turn::Pace;
 use crate::publish::Version;
 
 /// Answers with this many keys are converted on a blocking thread.
 const MANY_KEYS: usize = 500;
+/// A range of at most this many keys is read without admission, like the queue of a lock.
+const FEW_KEYS: usize = 16;
 /// Bytes of keys and values in one part of a stream.
 const PART_BYTES: usize = 256 * 1024;
 
@@ -42,10 +46,11 @@ impl Etcd {
         convert: impl FnOnce(&KvOpReply) -> T + Send + 'static,
     ) -> Result<Response<T>, Status> {
         let (keys, bytes) = convert::weight(&reply);
-        if keys < MANY_KEYS {
+        if keys < MANY_KEYS && bytes < LARGE_BYTES {
             return Ok(Response::new(convert(&reply)));
         }
-        super::answers::build_aside(None, move || Ok((convert(&reply), bytes))).await
+        self.build_aside(None, move || Ok((convert(&reply), bytes)))
+            .await
     }
 }
 
@@ -85,9 +90,11 @@ impl Kv for Etcd {
         let (version, range) = self.readable(&caller, request.get_ref()).await?;
         let store = version.state.kv();
         let header = self.header(store.revision());
-        if range.range.range_end.is_empty() {
+        if range.range.range_end.is_empty() || is_small(store, &KvOp::Range(range.clone())) {
             let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
-            return Ok(Response::new(convert::range_response(&reply, header)));
+            if reply.kvs.iter().map(convert::size_bytes).sum::<usize>() < LARGE_BYTES {
+                return Ok(Response::new(convert::range_response(&reply, header)));
+            }
         }
         self.aside(&caller, move || {
             let reply = version
@@ -114,10 +121,20 @@ impl Kv for Etcd {
         let header = self.header(version.state.kv().revision());
         let read = self.aside(&caller, move || {
             let reply = version.state.kv().range(&range);
-            Ok((reply.map_err(|e| errors::of_kv(&e))?, 0))
+            let reply = reply.map_err(|e| errors::of_kv(&e))?;
+            // The values are shared with the key space until their part is due.
+            let bytes = size_of_val(reply.kvs.as_slice());
+            Ok((reply, bytes))
         });
-        let parts = parts(read.await?.into_inner(), header).map(Ok);
-        Ok(Response::new(Box::pin(tokio_stream::iter(parts))))
+        let parts = parts(read.await?.into_inner(), header);
+        let admission = Arc::clone(&self.api.calls.admission);
+        let pace = Pace::new(admission, caller.sharer());
+        let parts = futures_util::stream::unfold((parts, pace), async |(mut parts, mut pace)| {
+            let part = parts.next()?;
+            pace.next_piece().await;
+            Some((Ok(part), (parts, pace)))
+        });
+        Ok(Response::new(Box::pin(parts)))
     }
 
     async fn put(
@@ -181,6 +198,7 @@ impl Kv for Etcd {
             return self.read_txn(&caller, serializable, op).await;
         }
         check_size(&request)?;
+        self.check_reads(&op)?;
         if super::restore::enters_queue(&op) {
             self.await_old_holders().await;
         }
@@ -312,8 +330,17 @@ impl Etcd {
         Ok((version, range))
     }
 
+    /// Refuses a write with a large answer while such answers pile up. Later it would be too late.
+    fn check_reads(&self, op: &KvOp) -> Result<(), Status> {
+        let admission = &self.api.calls.admission;
+        if admission.has_backlog() && !is_small(self.api.publisher.version().state.kv(), op) {
+            (admission.check_answer(LARGE_BYTES)).map_err(errors::of_refusal)?;
+        }
+        Ok(())
+    }
+
     /// Counts a read against its user's rate limit.
-    fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
+    pub(super) fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
         let user = (caller.user.as_ref()).map_or(caller.principal.as_str(), |it| &it.user);
         let version = self.api.publisher.version();
         (self.api.calls.admission.check_rate(&version.state, user)).map_err(errors::of_refusal)
@@ -329,6 +356,7 @@ impl Etcd {
         self.check_rate(caller)?;
         let version = self.read(caller, serializable).await?;
         check_rights(&version.state, caller, &op)?;
+        let is_small = is_small(version.state.kv(), &op);
         let KvOp::Txn(txn) = op else {
             unreachable!("only transactions come here")
         };
@@ -337,7 +365,7 @@ impl Etcd {
             let reply = version.state.kv().read_txn(txn);
             reply.map_err(|e| errors::of_kv(&e))
         };
-        if is_small(&txn) {
+        if is_small {
             let reply = read(&txn)?;
             return Ok(Response::new(convert::txn_response(&reply, header)));
         }
@@ -360,15 +388,7 @@ impl Etcd {
     }
 }
 
-/// Whether a transaction looks at single keys only.
-fn is_small(txn: &Txn) -> bool {
-    let ops = txn.success.iter().chain(&txn.failure);
-    txn.compare
-        .iter()
-        .all(|compare| compare.range.range_end.is_empty())
-        && ops.into_iter().all(|op| match op {
-            KvOp::Range(range) => range.range.range_end.is_empty(),
-            KvOp::Txn(txn) => is_small(txn),
-            KvOp::Put(_) | KvOp::DeleteRange(_) => true,
-        })
+/// Whether an operation reads so little that it needs no admission.
+fn is_small(store: &KvStore, op: &KvOp) -> bool {
+    (store.read_bytes(op, FEW_KEYS)).is_some_and(|bytes| bytes < LARGE_BYTES)
 }

@@ -201,6 +201,7 @@ impl Lease for Etcd {
     ) -> Result<Response<pb::LeaseTimeToLiveResponse>, Status> {
         let caller = self.caller(&request)?;
         let pb::LeaseTimeToLiveRequest { id, keys } = request.into_inner();
+        self.check_rate(&caller)?;
         let version = self.read(&caller, false).await?;
         caller.check(version.state.auth(), AuthStore::check_known)?;
         let session = u64::try_from(id)
@@ -219,26 +220,27 @@ impl Lease for Etcd {
                 ..Default::default()
             }));
         };
-        let store = version.state.kv();
-        let attached = if keys {
-            let mut keys = store.lease_keys(session.key.id.0).cloned();
-            caller.check(version.state.auth(), |auth, user| {
-                auth.check_lease_read(user, &mut keys)
-            })?;
-            store
-                .lease_keys(session.key.id.0)
-                .map(convert::bytes)
-                .collect()
-        } else {
-            Vec::new()
-        };
-        Ok(Response::new(pb::LeaseTimeToLiveResponse {
+        let lease = session.key.id.0;
+        let mut answer = pb::LeaseTimeToLiveResponse {
             header,
             id,
             ttl: convert::signed(remaining_ms / 1_000),
             granted_ttl: seconds(session.ttl_ms),
-            keys: attached,
-        }))
+            keys: Vec::new(),
+        };
+        if !keys {
+            return Ok(Response::new(answer));
+        }
+        self.aside(&caller.clone(), move || {
+            let keys = || version.state.kv().lease_keys(lease);
+            caller.check(version.state.auth(), |auth, user| {
+                auth.check_lease_read(user, &mut keys().cloned())
+            })?;
+            answer.keys = keys().map(convert::bytes).collect();
+            let bytes = prost::Message::encoded_len(&answer);
+            Ok((answer, bytes))
+        })
+        .await
     }
 
     async fn lease_leases(
@@ -246,6 +248,7 @@ impl Lease for Etcd {
         request: Request<pb::LeaseLeasesRequest>,
     ) -> Result<Response<pb::LeaseLeasesResponse>, Status> {
         let caller = self.caller(&request)?;
+        self.check_rate(&caller)?;
         let version = self.read(&caller, false).await?;
         let header = self.header(version.state.kv().revision());
         self.aside(&caller.clone(), move || {

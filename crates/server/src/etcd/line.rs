@@ -24,6 +24,7 @@ use quorate_types::{SessionId, SessionKey};
 use tonic::{Code, Status};
 
 use super::{Caller, Etcd, TXN_OPS_MAX, checked, convert, errors};
+use crate::admission::ORIGIN;
 use crate::publish::Version;
 
 /// A waiting call fails after this time without a leader: another server may know one.
@@ -190,7 +191,8 @@ impl Etcd {
         checked(quorate_coord::kv::check(&op, TXN_OPS_MAX)).map_err(without_code)?;
         // Runs to its end even if the caller disconnects; the key is then deleted by dropping the
         // result.
-        let entering = tokio::spawn(withdraw.enter(place, op));
+        let origin = ORIGIN.try_get().unwrap_or_default();
+        let entering = tokio::spawn(ORIGIN.scope(origin, withdraw.enter(place, op)));
         let Ok((withdraw, entered)) = entering.await else {
             return Err(Status::unavailable("etcdserver: server stopped"));
         };

@@ -29,8 +29,10 @@ impl Etcd {
     fn watch(&self, request: Request<Streaming<pb::WatchRequest>>) -> Response<Answers> {
         let (metadata, extensions, requests) = request.into_parts();
         let context = Request::from_parts(metadata, extensions, ());
-        let user = context.extensions().get().cloned();
-        let (stream, reader) = (self.api.kv_hub).open(user.unwrap_or_else(crate::tls::anonymous));
+        // A bad token is refused with the first watch.
+        let user =
+            (self.caller(&context)).map_or_else(|_| crate::tls::anonymous(), |it| it.sharer());
+        let (stream, reader) = self.api.kv_hub.open(user);
         let etcd = self.clone();
         let hearing = tokio::spawn(async move {
             tokio::select! {
