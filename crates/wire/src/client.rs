@@ -1,11 +1,13 @@
 //! The client's side: the API of one server over one channel, in plain types. The SDK adds retries.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use hyper_util::client::legacy::connect::HttpConnector;
 use tokio_stream::{Stream, StreamExt};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 use tonic::{Request, Status};
+use tower::{ServiceExt, service_fn};
 
 use crate::ProofKeys;
 use crate::api::{
@@ -27,6 +29,7 @@ use crate::convert::{bad_answer, error_of};
 use crate::proto;
 use crate::proto::quorate_client::QuorateClient;
 
+const TCP_KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// The connection's flow-control window, at HTTP/2's maximum. Unread streams use it up, so with a
 /// small one, a few unread watches would block all other calls.
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
@@ -130,7 +133,34 @@ impl ApiClient {
     /// # Errors
     /// `Invalid`: the address or the certificates cannot be used.
     pub fn lazy(address: &str, options: &ConnectOptions) -> Result<Self, ApiError> {
-        Ok(Self::over(Self::endpoint(address, options)?.connect_lazy()))
+        Self::lazy_observed(address, options, drop)
+    }
+
+    /// Like [`lazy`](Self::lazy). Calls `connected` with the time that each look-up and TCP
+    /// connection took.
+    ///
+    /// # Errors
+    /// `Invalid`: the address or the certificates cannot be used.
+    pub fn lazy_observed(
+        address: &str,
+        options: &ConnectOptions,
+        connected: impl Fn(Duration) + Clone + Send + 'static,
+    ) -> Result<Self, ApiError> {
+        let endpoint = Self::endpoint(address, options)?;
+        if address.starts_with("unix:") {
+            return Ok(Self::over(endpoint.connect_lazy()));
+        }
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_keepalive(Some(TCP_KEEP_ALIVE));
+        // The endpoint's own timeout would include the look-up.
+        tcp.set_connect_timeout(Some(options.connect_timeout));
+        let connector = service_fn(move |uri| {
+            let (tcp, connected, began) = (tcp.clone(), connected.clone(), Instant::now());
+            async move { (tcp.oneshot(uri).await).inspect(|_| connected(began.elapsed())) }
+        });
+        Ok(Self::over(endpoint.connect_with_connector_lazy(connector)))
     }
 
     /// Connects to `address` now.
@@ -139,7 +169,8 @@ impl ApiClient {
     /// `Unreachable`: try another server. `Invalid`: the address or the certificates cannot be
     /// used.
     pub async fn connect(address: &str, options: &ConnectOptions) -> Result<Self, ApiError> {
-        let channel = Self::endpoint(address, options)?.connect().await;
+        let endpoint = Self::endpoint(address, options)?.connect_timeout(options.connect_timeout);
+        let channel = endpoint.connect().await;
         Ok(Self::over(
             channel.map_err(|why| unreachable(address, &why))?,
         ))
@@ -194,10 +225,9 @@ impl ApiClient {
         };
         let mut endpoint = Endpoint::from_shared(uri)
             .map_err(|why| bad(&why))?
-            .connect_timeout(options.connect_timeout)
             .tcp_nodelay(true)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .tcp_keepalive(Some(Duration::from_secs(10)))
+            .tcp_keepalive(Some(TCP_KEEP_ALIVE))
             .http2_keep_alive_interval(Duration::from_secs(5))
             .keep_alive_timeout(Duration::from_secs(5));
         if let Some(tls) = &options.tls {

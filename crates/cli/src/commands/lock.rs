@@ -86,7 +86,7 @@ impl LockArgs {
     ) -> anyhow::Result<u8> {
         let mut stop = StopSignals::listen()?;
         let lock = tokio::select! {
-            lock = self.take(kv, session) => lock?,
+            lock = self.take(kv, session, context.timeout()) => lock?,
             lost = session_end(&mut events) => return Err(lost.into()),
             code = stop.next() => return Ok(code),
         };
@@ -124,11 +124,18 @@ impl LockArgs {
         }
     }
 
-    async fn take(&self, kv: &Kv, session: &Session) -> anyhow::Result<Lock> {
+    async fn take(&self, kv: &Kv, session: &Session, timeout: Duration) -> anyhow::Result<Lock> {
         let taken_by_another = |error: &quorate_client::Error| *error.kind() == ErrorKind::Conflict;
         let result = match self.wait {
             None => kv.lock(session, &self.name).await,
-            Some(Duration::ZERO) => kv.try_lock(session, &self.name).await,
+            Some(Duration::ZERO) => {
+                let tried = tokio::time::timeout(timeout, kv.try_lock(session, &self.name));
+                tried.await.map_err(|_| {
+                    let message = format!("lock `{}`: no answer within {timeout:?}", self.name);
+                    Failure::new(Code::Unavailable, message)
+                        .with_hint("after a restore, servers grant no lock for a while")
+                })?
+            }
             Some(wait) => match tokio::time::timeout(wait, kv.lock(session, &self.name)).await {
                 Ok(result) => result,
                 Err(_) => {

@@ -62,10 +62,10 @@ struct RestoreArgs {
     /// that epoch already, choose a higher one.
     #[arg(long, value_name = "NUMBER")]
     epoch: Option<u64>,
-    /// Longest session TTL that a node may have used since the snapshot. No node leads until it has
-    /// passed.
-    #[arg(long, value_name = "TIME", value_parser = duration, default_value = "60s")]
-    ttl_longest: Duration,
+    /// Longest TTL with which anybody may have led or held a lock since the snapshot. Nobody does
+    /// until it has passed. Default: 60s, or the snapshot's longest lease of up to 10m.
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    ttl_longest: Option<Duration>,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -302,8 +302,10 @@ impl RestoreArgs {
         if context.format() == Format::Table {
             eprintln!("restoring into `{}` ...", config.data_dir.display());
         }
+        let ttl_longest = self.ttl_longest.unwrap_or_else(|| saved.ttl_longest());
+        let lease_longest = saved.lease_ttls().max();
         let restored = saved
-            .restore(&config, self.epoch.map(ClusterEpoch), self.ttl_longest)
+            .restore(&config, self.epoch.map(ClusterEpoch), ttl_longest)
             .map_err(|error| {
                 let failure = Failure::new(
                     Code::Conflict,
@@ -311,6 +313,12 @@ impl RestoreArgs {
                 );
                 failure.with_hint("give --data-dir a directory that is empty or not there, and --epoch a number above the snapshot's")
             })?;
+        if let Some(ttl) = lease_longest.filter(|it| *it > restored.waits) {
+            eprintln!(
+                "warning: the snapshot has a lease of {ttl:?}, which is longer than the wait. If such leases hold locks, restore again with --ttl-longest {}s",
+                ttl.as_millis().div_ceil(1_000)
+            );
+        }
         let done = Done {
             data_dir: config.data_dir.clone(),
             cluster: restored.cluster.to_string(),

@@ -128,6 +128,28 @@ fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
     assert_ne!(get(2).code, 0);
 }
 
+#[tokio::test]
+async fn a_restore_waits_for_leases_that_may_hold_locks_and_warns_of_longer_ones() {
+    let (old, new) = (Cluster::start(), Cluster::prepare());
+    let client = quorate_client::Client::lazy([old.endpoint(0)], Default::default()).unwrap();
+    let mut sessions = Vec::new();
+    for seconds in [120, 3_600] {
+        let options = quorate_client::SessionOptions {
+            ttl: std::time::Duration::from_secs(seconds),
+            ..Default::default()
+        };
+        sessions.push(client.open_session(options).await.unwrap());
+    }
+    let file = old.directory().join("saved");
+    old.run(&["snapshot", "save", file.to_str().unwrap()]).ok();
+    let server = new.server_command(0);
+    let mut restore = quorate();
+    restore.args(["snapshot", "restore"]).arg(file);
+    let said = run(restore.args(server.get_args().skip_while(|it| *it != "--name")));
+    assert!(said.out.contains("nobody leads for 121."), "{}", said.out);
+    assert!(said.err.contains("--ttl-longest 3600s"), "{}", said.err);
+}
+
 /// Passes each new connection on to the chosen one of two addresses. Returns its own address, and
 /// the connections in their order.
 fn balance(targets: [String; 2], chosen: Arc<AtomicUsize>) -> (String, Receiver<TcpStream>) {
@@ -176,6 +198,27 @@ async fn a_client_behind_a_balancer_leaves_a_server_without_a_leader() {
         .create_groups(vec![(name, Default::default())])
         .await
         .unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_behind_a_balancer_leaves_a_server_that_never_answers() {
+    let (frozen, served) = (TcpListener::bind("127.0.0.1:0").unwrap(), Cluster::start());
+    let targets = [
+        frozen.local_addr().unwrap().to_string(),
+        served.endpoint(0).replace("http://", ""),
+    ];
+    let chosen = Arc::new(AtomicUsize::new(0));
+    let (endpoint, connections) = balance(targets, Arc::clone(&chosen));
+    let client = quorate_client::Client::lazy([endpoint], Default::default()).unwrap();
+    let options = quorate_client::SessionOptions {
+        // HTTP/2 itself gives a connection up after ten seconds.
+        open_timeout: std::time::Duration::from_secs(9),
+        ..Default::default()
+    };
+    let opening = tokio::spawn(async move { client.open_session(options).await.map(drop) });
+    let _first = connections.recv().unwrap();
+    chosen.store(1, Ordering::SeqCst);
+    opening.await.unwrap().unwrap();
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
 use quorate_wire::api::ApiError;
@@ -10,6 +10,8 @@ use quorate_wire::{ApiClient, ClientTls, ConnectOptions};
 
 /// Least time between two renewals, so that calls which fail together share one.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+/// From a TCP connection to the first answer, with TLS.
+const HANDSHAKE_ROUND_TRIPS: u32 = 4;
 
 /// The files from which a client's [`ClientTls`] was read.
 #[derive(Clone, Debug)]
@@ -54,14 +56,22 @@ struct Connections {
     sessions: ApiClient,
     options: ConnectOptions,
     renewed_at: Instant,
+    /// When a server that has accepted the connection should have answered.
+    answer_due: Arc<OnceLock<Instant>>,
     has_answered: bool,
 }
 
 impl Connections {
     fn new(address: &str, options: ConnectOptions) -> Result<Self, ApiError> {
+        let answer_due = Arc::new(OnceLock::new());
+        let due = Arc::clone(&answer_due);
+        let connected = move |took| {
+            due.get_or_init(|| Instant::now() + took * HANDSHAKE_ROUND_TRIPS);
+        };
         Ok(Self {
-            calls: ApiClient::lazy(address, &options)?,
-            sessions: ApiClient::lazy(address, &options)?,
+            calls: ApiClient::lazy_observed(address, &options, connected.clone())?,
+            sessions: ApiClient::lazy_observed(address, &options, connected)?,
+            answer_due,
             options,
             renewed_at: Instant::now(),
             has_answered: false,
@@ -103,18 +113,20 @@ impl Endpoint {
     }
 
     /// Gives later calls new connections: a load balancer may pass those to a better server, and
-    /// certificates may have been renewed. Calls under way keep theirs. A first attempt to connect
-    /// is left alone, since it may wait for a slow name server.
+    /// certificates may have been renewed. Calls under way keep theirs. An attempt to connect is
+    /// left alone while it may wait for a slow name server or network.
     pub(super) fn renew(&self, files: Option<&TlsFiles>) {
         let mut current = self.lock();
         if current.renewed_at.elapsed() < RENEWAL_INTERVAL {
             return;
         }
-        current.renewed_at = Instant::now();
+        let now = Instant::now();
+        current.renewed_at = now;
+        let is_silent = current.answer_due.get().is_some_and(|due| *due <= now);
         let mut options = current.options.clone();
         let tls = files.zip(options.tls.as_mut());
         let has_changed = tls.is_some_and(|(files, tls)| files.refresh(tls));
-        if has_changed || current.has_answered {
+        if has_changed || current.has_answered || is_silent {
             match Connections::new(&self.address, options) {
                 Ok(new) => *current = new,
                 // The files may be half written: the next failure reads them again.

@@ -396,13 +396,17 @@ impl Driver {
         if self.client.renews_token(&error) {
             return self.broken(&error);
         }
+        let is_over = matches!(
+            error.kind,
+            ApiErrorKind::UnknownSession | ApiErrorKind::SessionRevoked
+        );
         if self.session.is_some() {
-            if matches!(
-                error.kind,
-                ApiErrorKind::UnknownSession | ApiErrorKind::SessionRevoked
-            ) {
+            if is_over {
                 return self.gone();
             }
+        } else if is_over {
+            // An earlier attempt opened it, and it expired before its answer arrived.
+            self.open_id = request_id();
         } else if error.kind == ApiErrorKind::NodeLive {
             // The refusal is remembered under its request id, so a new attempt needs a new id.
             self.open_id = request_id();

@@ -19,7 +19,7 @@ use serde_json::json;
 
 use crate::clock;
 use crate::data::boot::{self, BootError};
-use crate::data::saved::{Saved, SavedError, SavedSummary};
+use crate::data::saved::{LOCK_TTL_MAX, Saved, SavedError, SavedSummary};
 use crate::entry_label::EntryLabel;
 
 /// The end of a log that a recovery leaves out.
@@ -31,7 +31,7 @@ pub struct Dropped {
     pub last: EntryLabel,
     /// The number of entries of each kind.
     pub kinds: BTreeMap<String, u64>,
-    /// The longest TTL of a node's session that these entries open, or 0.
+    /// The longest TTL of a session that these entries open and that may lead or lock, or 0.
     pub ttl_ms_longest: u64,
 }
 
@@ -45,13 +45,13 @@ impl Dropped {
             first: EntryLabel::of(entries.first()?),
             last: EntryLabel::of(entries.last()?),
             kinds,
-            ttl_ms_longest: entries.iter().filter_map(node_ttl_ms).max().unwrap_or(0),
+            ttl_ms_longest: entries.iter().filter_map(holder_ttl_ms).max().unwrap_or(0),
         })
     }
 }
 
-/// The TTL of the node's session that this entry may have opened.
-fn node_ttl_ms(entry: &Entry<Envelope>) -> Option<u64> {
+/// The TTL of the session that this entry may have opened, if that may lead or hold a lock.
+fn holder_ttl_ms(entry: &Entry<Envelope>) -> Option<u64> {
     let Body::Command(envelope) = &entry.body else {
         return None;
     };
@@ -60,6 +60,9 @@ fn node_ttl_ms(entry: &Entry<Envelope>) -> Option<u64> {
             ttl_ms,
             node: Some(_),
         } if ttl_ms <= TTL_MS_MAX => Some(ttl_ms),
+        Command::OpenSession { ttl_ms, .. } | Command::GrantLease { ttl_ms, .. } => {
+            (u128::from(ttl_ms) <= LOCK_TTL_MAX.as_millis()).then_some(ttl_ms)
+        }
         _ => None,
     }
 }

@@ -132,6 +132,11 @@ pub struct Saved {
 const RESTORING: &str = "restoring";
 /// Maximum distance of a new epoch from the snapshot's.
 const EPOCHS_MAX: u64 = 1_000;
+/// The TTL of sessions that a snapshot does not have: the default of etcd's clients.
+const TTL_ASSUMED: Duration = Duration::from_secs(60);
+/// Longer leases are taken to expire data. Waiting for them could leave groups without leaders for
+/// days.
+pub(super) const LOCK_TTL_MAX: Duration = Duration::from_secs(600);
 
 /// The epoch of the cluster with this state. Each restore raises the revision by more than a
 /// cluster uses in its life, so the epoch follows from the revision.
@@ -200,11 +205,24 @@ impl Saved {
         }
     }
 
+    /// The TTLs of the sessions without a node. Any of them may have taken a lock since.
+    pub fn lease_ttls(&self) -> impl Iterator<Item = Duration> {
+        let leases = self.state.sessions().filter(|it| it.node.is_none());
+        leases.map(|it| Duration::from_millis(it.ttl_ms))
+    }
+
+    /// The `ttl_longest` for an operator who names none.
+    #[must_use]
+    pub fn ttl_longest(&self) -> Duration {
+        let of_locks = self.lease_ttls().filter(|it| *it <= LOCK_TTL_MAX);
+        of_locks.fold(TTL_ASSUMED, Duration::max)
+    }
+
     /// Creates a data directory from it for the configured server. Use the same file, epoch and
     /// `ttl_longest` for all servers of the new cluster, since they must start from one state.
     ///
     /// Without `epoch`, the snapshot's next one is used. `ttl_longest` is the longest TTL of any
-    /// node's session that was opened after the snapshot.
+    /// node's session that was opened after the snapshot, or lease that has taken a lock since.
     ///
     /// # Errors
     /// [`SavedError`]: nothing was made.
