@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -13,12 +14,13 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use quorate_coord::kv::{AuthError, ROOT};
-use quorate_types::{Action, Principal};
+use quorate_types::{Action, Principal, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind};
+use tokio::time::timeout;
 use tonic::Status;
 
 use crate::api::ApiState;
-use crate::etcd;
+use crate::{etcd, witness};
 
 /// What a call needs while access control is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -210,6 +212,44 @@ pub(crate) enum Refused {
     BadToken,
     /// The caller lacks the role, as this says.
     Denied(String),
+    /// This server may not know the caller's rights yet.
+    Behind(ApiError),
+}
+
+/// Calls by which operators look at a server, also at one without a majority.
+const DIAGNOSES: &[&str] = &[
+    "/version",
+    "/metrics",
+    "/quorate.v1.Quorate/Status",
+    "/quorate.v1.Quorate/ListWarnings",
+    "/quorate.v1.Quorate/Contract",
+    "/etcdserverpb.Cluster/MemberList",
+    "/etcdserverpb.Maintenance/Alarm",
+    "/etcdserverpb.Maintenance/Status",
+    "/etcdserverpb.Maintenance/Snapshot",
+];
+/// How long a refusal waits for this server to have all that is committed.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
+
+fn shows_credentials(request: &Request) -> bool {
+    let principal = request.extensions().get::<Principal>();
+    etcd::shows_token(request.headers())
+        || principal.is_some_and(|it| *it != crate::tls::anonymous())
+}
+
+/// Holds a caller with credentials back until this server has caught up after its start. Before
+/// that it has the users and roles of its last snapshot.
+pub(crate) async fn await_rights(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
+    let path = request.uri().path();
+    if api.contact.has_caught_up()
+        || !shows_credentials(request)
+        || needs(path).is_none_or(|it| it == Nothing)
+        || DIAGNOSES.contains(&path)
+        || witness::refusal(api).is_some()
+    {
+        return Ok(());
+    }
+    api.contact.caught_up().await.map_err(Refused::Behind)
 }
 
 /// Finds out who calls, notes it in the request, and refuses callers who may not.
@@ -217,14 +257,36 @@ pub(crate) enum Refused {
 /// # Errors
 /// [`Refused`]: the call must not be served.
 pub(crate) async fn admit(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
+    match judge(api, request).await {
+        // Clients take a refusal as final, so it must not come from a server that lags.
+        Err(Refused::Stranger | Refused::BadToken | Refused::Denied(_))
+            if shows_credentials(request) && witness::refusal(api).is_none() =>
+        {
+            let current = async {
+                let index = api.read_index().await.ok()?;
+                Some(api.publisher.reached(index, Revision::ZERO).await)
+            };
+            if !matches!(timeout(CONFIRM_TIMEOUT, current).await, Ok(Some(_))) {
+                let message =
+                    "this server may not know the caller's rights yet: ask another server";
+                let error = ApiError::new(ApiErrorKind::Behind, message);
+                return Err(Refused::Behind(error.retry_after_ms(100)));
+            }
+            judge(api, request).await
+        }
+        judged => judged,
+    }
+}
+
+/// Like [`admit`], by this server's newest version.
+async fn judge(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
     let needs = needs(request.uri().path()).ok_or(Refused::Unknown)?;
     if needs == Nothing {
         return Ok(());
     }
-    let mut version = api.publisher.version();
+    etcd::catch_up(api, request).await;
+    let version = api.publisher.version();
     if version.state.auth().is_enabled() && etcd::shows_token(request.headers()) {
-        etcd::catch_up(api, request).await;
-        version = api.publisher.version();
         match etcd::user_of_token(request, version.state.auth()) {
             Ok(user) => {
                 let user = user.and_then(|user| Principal::new(&user).ok());
@@ -269,7 +331,11 @@ pub(crate) async fn guard(
     next: Next,
 ) -> Response {
     let is_grpc = is_grpc(request.headers());
-    let Err(refused) = admit(&api, &mut request).await else {
+    let admitted = match await_rights(&api, &mut request).await {
+        Ok(()) => admit(&api, &mut request).await,
+        behind => behind,
+    };
+    let Err(refused) = admitted else {
         return next.run(request).await;
     };
     let (status, kind, message) = match refused {
@@ -284,6 +350,7 @@ pub(crate) async fn guard(
             ApiErrorKind::Unauthenticated,
             "the token has ended, or is none of this cluster: log in again".to_owned(),
         ),
+        Refused::Behind(error) => (StatusCode::SERVICE_UNAVAILABLE, error.kind, error.message),
         Refused::Denied(why) => (StatusCode::FORBIDDEN, ApiErrorKind::PermissionDenied, why),
     };
     if is_grpc {
@@ -296,6 +363,7 @@ pub(crate) async fn guard(
 pub(crate) fn refusal_as_etcd(refused: &Refused) -> Status {
     etcd::refused_by_auth(&match refused {
         Refused::Unknown => return Status::unimplemented("this server has no such method"),
+        Refused::Behind(_) => return etcd::behind(),
         Refused::Stranger => AuthError::UserEmpty,
         Refused::BadToken => AuthError::InvalidToken,
         Refused::Denied(_) => AuthError::PermissionDenied,

@@ -33,9 +33,13 @@ struct Seen {
 pub(crate) struct Contact(watch::Sender<Seen>);
 
 impl Contact {
+    pub(crate) fn has_caught_up(&self) -> bool {
+        self.0.borrow().has_caught_up
+    }
+
     /// Waits briefly until this server has applied all that was committed before its start.
     pub(crate) async fn caught_up(&self) -> Result<(), ApiError> {
-        if self.0.borrow().has_caught_up {
+        if self.has_caught_up() {
             return Ok(());
         }
         let mut seen = self.0.subscribe();

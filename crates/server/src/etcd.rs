@@ -53,7 +53,7 @@ use crate::publish::Version;
 pub(crate) use auth::draw_token_key;
 pub(crate) use caller::{Caller, catch_up, shows_token, user_of_token};
 pub(crate) use compaction::compact_forever;
-pub(crate) use errors::{not_served, of_auth as refused_by_auth};
+pub(crate) use errors::{behind, not_served, of_auth as refused_by_auth};
 pub(crate) use gate::Gate;
 pub use gateway::json_paths;
 pub(crate) use group_history::trim_group_history_forever;

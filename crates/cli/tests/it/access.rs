@@ -178,3 +178,29 @@ fn a_grave_change_waits_for_another_persons_approval() {
     assert!(status.contains("OVERRIDDEN: ada made change"), "{status}");
     assert!(status.contains("it fills the disk"), "{status}");
 }
+
+#[test]
+fn a_restarted_server_refuses_nobody_for_rights_that_it_does_not_know_yet() {
+    let mut cluster = Cluster::start();
+    fed(&mut cluster.quorate(&["access", "add-user", "ada"]), "pw").ok();
+    cluster.run(&["access", "grant", "ada", "admin"]).ok();
+    cluster.run(&["access", "enable"]).ok();
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _inside = runtime.enter();
+    let options = quorate_client::ClientOptions {
+        timeout: std::time::Duration::from_secs(60),
+        ..Default::default()
+    };
+    let client = quorate_client::Client::lazy([cluster.endpoint(0)], options).unwrap();
+    let client = client.with_user("ada", "pw");
+    runtime.block_on(client.overload()).unwrap();
+    (0..3).for_each(|at| cluster.kill_server(at));
+    cluster.start_server(0);
+    let asked = runtime.spawn(async move { client.overload().await });
+    let first = cluster.endpoint(0);
+    eventually("the first server is up", || {
+        std::net::TcpStream::connect(first.trim_start_matches("http://")).ok()
+    });
+    cluster.start_server(1);
+    runtime.block_on(asked).unwrap().unwrap();
+}

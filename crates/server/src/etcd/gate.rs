@@ -70,6 +70,9 @@ impl Gate {
         if let Some(refused) = witness::refuse_etcd(&self.etcd.api, &request) {
             return refused.into_http();
         }
+        if let Err(refused) = access::await_rights(&self.etcd.api, &mut request).await {
+            return access::refusal_as_etcd(&refused).into_http();
+        }
         caller::catch_up(&self.etcd.api, &mut request).await;
         if self.etcd.api.publisher.version().state.is_guarded()
             && let Err(refused) = access::admit(&self.etcd.api, &mut request).await
