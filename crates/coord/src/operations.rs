@@ -100,6 +100,12 @@ pub struct Step {
 }
 
 impl Step {
+    /// Whether it keeps a node drained that no operator has closed.
+    #[must_use]
+    pub fn has_closed_node(&self) -> bool {
+        self.drained && !self.record.was_cordoned
+    }
+
     fn new() -> Self {
         Self {
             phase: StepPhase::Waiting,

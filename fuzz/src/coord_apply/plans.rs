@@ -79,7 +79,7 @@ impl World {
 
 fn operation_action(input: &mut Input<'_>) -> OperationAction {
     use OperationActionKind::{
-        Begin, End, Finish, HandOver, Heard, Order, Pause, PauseAfterCanary, PauseStalled, Reopen,
+        Begin, End, Finish, HandOver, Heard, Order, Pause, PauseAfterCanary, PauseStalled,
     };
     let step = input.pick([0, 1, 2, 3, u32::MAX]);
     let session = SessionId(input.below(6));
@@ -96,7 +96,6 @@ fn operation_action(input: &mut Input<'_>) -> OperationAction {
             Heard(session, ClusterTime(u64::from(step) * 10_000)),
             PauseAfterCanary,
             PauseStalled,
-            Reopen(step),
         ]),
     }
 }

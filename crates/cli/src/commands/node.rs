@@ -309,12 +309,12 @@ async fn follow_drain(
                 // nothing happens: perhaps nobody else can lead them.
                 quiet += 1;
                 if left == 0 && quiet >= QUIET_MAX {
-                    // A poll may give its group back to this node.
+                    // An election that is under way may give its group back to this node.
                     let follower = watching.follower();
                     held.retain(|name| {
                         follower
                             .get(name)
-                            .is_some_and(|it| it.phase == Phase::Polling)
+                            .is_some_and(|it| matches!(it.phase, Phase::Polling | Phase::Preparing))
                     });
                 }
             }

@@ -137,7 +137,6 @@ pub(crate) fn commands() -> Vec<Command> {
         operation_action(OperationActionKind::Heard(session.id, ClusterTime(5))),
         operation_action(OperationActionKind::PauseAfterCanary),
         operation_action(OperationActionKind::PauseStalled),
-        operation_action(OperationActionKind::Reopen(5)),
     ]
     .into_iter()
     .chain(operation_commands(session).map(Command::Operations))

@@ -251,8 +251,23 @@ impl State {
         let cooldown = group.cooldown(&node.spec.name);
         let is_failing = cooldown.is_some_and(|it| it.strict && it.until > self.cluster_time);
         let contender = group.contenders.get(&session)?;
+        let last = !self.is_last_resort(node, &group.key.name);
         (!is_failing && missing_label(group, node).is_none())
-            .then(|| self.bid_of(group, session, contender, node, false, false))
+            .then(|| self.bid_of(group, session, contender, node, false, last))
+    }
+
+    /// The best contender that only a step of an operation keeps from being elected.
+    pub(super) fn last_resort(&self, group: &Group) -> Option<(Bid, Criterion)> {
+        let bids = group.contenders.iter().filter_map(|(session, contender)| {
+            let found = self.session(*session).filter(|it| !it.revoked)?;
+            let node = self.node(found.node.as_ref()?)?;
+            let has_room =
+                node.has_tenure_room() && (node.has_preparing_room() || !group.spec.readiness);
+            let may =
+                has_room && !contender.withdrawing && self.is_last_resort(node, &group.key.name);
+            may.then(|| self.bid_for_its_data(group, *session))?
+        });
+        best(bids.collect(), &group.key.name)
     }
 
     fn bid_of(

@@ -28,6 +28,8 @@ use crate::state::State;
 
 /// How often the new half of a split checks whether it may elect a leader.
 const SPLIT_CHECK_MS: u64 = 500;
+/// How often a vacant group checks whether the command on a drained contender has ended.
+const STEP_CHECK_MS: u64 = 1_000;
 
 impl State {
     /// Changes a group's phase. `change` updates the fields that depend on it.
@@ -371,9 +373,13 @@ impl State {
             group = self.by_id(id);
         }
         let elected = self.choose(group, group.spec.readiness, None);
-        match elected {
+        match elected.or_else(|| self.last_resort(group)) {
             None => {
-                let wake = self.cooldown_end(group);
+                let is_in_step =
+                    (self.contending_nodes(group)).any(|it| self.is_drained_by_step(it));
+                let again = (self.has_planners() && is_in_step)
+                    .then(|| self.cluster_time.plus_ms(STEP_CHECK_MS));
+                let wake = self.cooldown_end(group).into_iter().chain(again).min();
                 self.set_wake(id, wake);
             }
             Some(_) if self.is_polled(group) => self.start_poll(cx, id),

@@ -261,16 +261,17 @@ impl State {
         }
     }
 
-    /// Moves a group on from a cordoned or draining node that was elected only for its data.
+    /// Moves a group on from a closed node that was elected for its data, or as a last resort.
     pub(super) fn hand_back(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let tenure = self.by_id(id).tenure.as_ref();
-        let tenure = tenure.filter(|it| it.won_by == Some(Criterion::Position));
+        let is_for_data = tenure.is_some_and(|it| it.won_by == Some(Criterion::Position));
         let Some(node) = tenure.and_then(|it| self.node(it.node.as_ref()?)) else {
             return;
         };
         let (name, admission) = (node.spec.name.clone(), node.admission);
         if self.has_planners()
             && admission != NodeAdmission::Open
+            && (is_for_data || self.is_drained_by_step(&name))
             && self.drain_one(cx, id, &name)
             && admission == NodeAdmission::Cordoned
         {

@@ -131,10 +131,16 @@ impl State {
             _ => voters().collect::<BTreeSet<_>>().len().div_ceil(2),
         };
         // Even with enough answers, a poll waits for all if the others lag behind the leader.
-        group.contenders.len() < needed || !self.contending_nodes(group).all(answers)
+        // So does one of a group without writes, also for a voter that a step has stopped.
+        group.contenders.len() < needed
+            || !self.contending_nodes(group).all(answers)
+            || voters().any(|it| Some(it) != leader && self.is_taken(it))
     }
 
-    fn contending_nodes<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = &'a NodeName> {
+    pub(super) fn contending_nodes<'a>(
+        &'a self,
+        group: &'a Group,
+    ) -> impl Iterator<Item = &'a NodeName> {
         let sessions = group.contenders.keys();
         sessions.filter_map(|it| self.session(*it)?.node.as_ref())
     }

@@ -52,8 +52,6 @@ pub enum OperationActionKind {
     PauseAfterCanary,
     /// Pauses the operation, whose deadline for progress has passed.
     PauseStalled,
-    /// Ends the drain of a step that runs no command, because a group has nobody else to elect.
-    Reopen(u32),
 }
 
 impl OperationAction {
@@ -63,8 +61,8 @@ impl OperationAction {
 
     /// Taking a node or giving it back visits its groups.
     pub(super) fn effort(&self, state: &State) -> usize {
-        use OperationActionKind::{Begin, Finish, HandOver, Order, Reopen};
-        let (Begin(at) | HandOver(at) | Order(at) | Finish(at) | Reopen(at)) = self.kind else {
+        use OperationActionKind::{Begin, Finish, HandOver, Order};
+        let (Begin(at) | HandOver(at) | Order(at) | Finish(at)) = self.kind else {
             return 1;
         };
         let operation = state.operations.operations.get(&self.operation);
@@ -160,15 +158,6 @@ impl State {
                 // No progress: a service that keeps crashing must not renew the deadline.
                 let is_taken = self.note_heard(session, at);
                 cx.changed |= is_taken;
-                return is_taken;
-            }
-            Kind::Reopen(at) => {
-                let step = operation.steps.get(at as usize);
-                let is_taken = step.is_some_and(|it| self.is_drained_in_vain(it));
-                if is_taken {
-                    self.give_back(cx, number, at as usize);
-                    self.touch_operations(cx);
-                }
                 return is_taken;
             }
             Kind::Finish(at) => {
@@ -301,7 +290,10 @@ impl State {
         let Some(node) = &operation.steps[at].node else {
             return false;
         };
-        if !self.has_handed_over(&planned.after, node) || self.lacks_drain(operation, at) {
+        let is_clear =
+            self.has_handed_over(&planned.after, node) && !self.lacks_drain(operation, at);
+        // A paused operation must not go on with handovers that fail.
+        if !is_clear && operation.paused.is_none() {
             return false;
         }
         let mut budget = DisruptionBudget::new(self, number, Gate::Order);

@@ -319,7 +319,7 @@ fn cannot_hand_over(state: &State, group: &Group, node: &NodeName) -> bool {
 fn poll_needs(state: &State, group: &Group, node: &NodeName) -> bool {
     let is_due = matches!(
         group.phase,
-        Phase::Draining | Phase::Revoking | Phase::Polling
+        Phase::Draining | Phase::Revoking | Phase::Polling | Phase::Preparing
     );
     // An unhealthy node may just be lagging, and still answer. Only after a round of the poll has
     // timed out do we assume that it is down, and let a step restart it.

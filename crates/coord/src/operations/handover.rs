@@ -7,9 +7,11 @@ use quorate_types::{
     GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
 };
 
-use super::{Operation, Step, StepPhase};
+use super::budget::may_restart;
+use super::{Operation, StepPhase};
 use crate::context::Context;
 use crate::groups::group::Group;
+use crate::sessions::Node;
 use crate::state::State;
 
 impl State {
@@ -50,10 +52,8 @@ impl State {
     }
 
     pub(super) fn has_handed_over(&self, condition: &StepCondition, node: &NodeName) -> bool {
-        // The poll elects the node again if only it has the newest data.
-        let may_return = |group: &Group| {
-            group.phase == Phase::Polling && group.holder_last.as_ref() == Some(node)
-        };
+        // Until a successor leads, it may fail or lack data, and the node is needed again.
+        let may_return = |group: &Group| group.holder_last.as_ref() == Some(node);
         match condition {
             StepCondition::Nothing => true,
             StepCondition::Drained => self.node(node).is_none_or(|it| {
@@ -94,14 +94,31 @@ impl State {
             && node.is_some_and(|it| it.admission != NodeAdmission::Draining)
     }
 
-    /// Whether a step that runs no command keeps its node drained, although a group in which the
-    /// node contends has no leader.
-    pub(super) fn is_drained_in_vain(&self, step: &Step) -> bool {
-        let session = step.node.as_ref().and_then(|it| self.session_of(it));
-        let mut groups = session.into_iter().flat_map(|it| self.groups_contended(it));
-        step.drained
-            && matches!(step.phase, StepPhase::Waiting | StepPhase::Returning)
-            && groups.any(|it| it.phase == Phase::Vacant)
+    /// Whether only a step keeps a node drained, and no operator.
+    pub(crate) fn is_drained_by_step(&self, node: &NodeName) -> bool {
+        let mut steps = (self.running_operations()).flat_map(|(_, it)| it.steps.drained());
+        steps.any(|(_, it)| it.node.as_ref() == Some(node) && it.has_closed_node())
+    }
+
+    /// Whether a node that is closed to a group may lead it all the same if nobody else can: only
+    /// steps close it, and none runs a command that may restart it. A compaction is stopped.
+    pub(crate) fn is_last_resort(&self, node: &Node, group: &GroupName) -> bool {
+        let name = &node.spec.name;
+        match node.admission {
+            _ if !self.has_planners() => false,
+            NodeAdmission::Open => self.is_barred(name, group),
+            _ => self.is_drained_by_step(name) && !self.runs_restart(name),
+        }
+    }
+
+    fn runs_restart(&self, node: &NodeName) -> bool {
+        self.running_operations().any(|(_, operation)| {
+            operation.steps.under_way().any(|(at, step)| {
+                step.node.as_ref() == Some(node)
+                    && matches!(step.phase, StepPhase::Ordered { .. })
+                    && may_restart(operation.planned_at(at))
+            })
+        })
     }
 
     /// Ends the drain of a step's node, if the step began it.
@@ -176,7 +193,10 @@ impl State {
         let mut barred = BTreeMap::new();
         for (_, operation) in self.running_operations() {
             for (at, step) in operation.steps.under_way() {
-                if let StepCondition::Follows(group) = &operation.planned_at(at).after {
+                let is_over = step.phase == StepPhase::Returning && self.has_planners();
+                if let StepCondition::Follows(group) = &operation.planned_at(at).after
+                    && !is_over
+                {
                     barred.extend(step.node.clone().map(|node| (node, group.clone())));
                 }
             }

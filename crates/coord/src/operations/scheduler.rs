@@ -119,9 +119,6 @@ impl Scheduler<'_> {
                 _ => {}
             }
         }
-        for (at, _) in before.steps.drained() {
-            self.propose(Kind::Reopen(at as u32));
-        }
         if self.propose(Kind::End) || self.operation().paused.is_some() {
             return;
         }

@@ -2,6 +2,7 @@
 
 mod availability;
 mod handovers;
+mod last_resort;
 mod pacing;
 mod plans;
 

@@ -2,7 +2,7 @@
 //! granted, a wanted handover begins once somebody can follow, deadlines are acted on, and nodes
 //! that failed cool down as the spec says. Guarantee 9 only bounds the total time.
 
-use quorate_coord::{Event, Group, Node, State, TenureOf};
+use quorate_coord::{Event, Group, Node, State, Step, StepPhase, TenureOf};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
     Cause, ClusterTime, ElectionPolicy, FeatureLevel, GroupKey, GroupSpec, NodeHealth, NodeName,
@@ -155,6 +155,9 @@ fn undone(
             Some("is vacant, though a contender has room for it")
         }
         Phase::Vacant if can_follow => Some("is vacant, though a contender could lead it"),
+        Phase::Vacant if may_grant && earlier.is_some_and(|it| it.phase != Phase::Vacant) => {
+            idle_in_vain(group, state)
+        }
         Phase::Active if may_await_answers(group, state) => None,
         Phase::Active if can_follow && pending.is_some_and(|p| p.not_before <= now) => {
             Some("should change hands, and has a possible successor")
@@ -200,6 +203,24 @@ fn undone(
     }
 }
 
+/// Finds a vacant group whose contender is only closed by a step that runs no command.
+fn idle_in_vain(group: &Group, state: &State) -> Option<&'static str> {
+    let steps = || state.operations().flat_map(|(_, it)| &it.steps);
+    let is_idle = |(session, contender): (&SessionId, &quorate_coord::Contender)| {
+        let session = state.session(*session).filter(|it| !it.revoked)?;
+        let node = state.node(session.node.as_ref()?)?;
+        let own = || steps().filter(|it| it.node.as_ref() == Some(&node.spec.name));
+        let is_fit = !contender.withdrawing
+            && group.spec.require.is_empty()
+            && group.cooldown(&node.spec.name).is_none()
+            && has_room(node, state);
+        let runs = own().any(|it| matches!(it.phase, StepPhase::Ordered { .. }));
+        (is_fit && !runs && own().any(Step::has_closed_node)).then_some(())
+    };
+    group.contenders.iter().find_map(is_idle)?;
+    Some("fell vacant, though a step that runs nothing has a contender")
+}
+
 fn violation(entry: &AppliedEntry, key: &GroupKey, what: &str) -> Violation {
     Violation {
         checker: "groups_are_settled",
@@ -225,7 +246,13 @@ pub(super) fn may_await_answers(group: &Group, state: &State) -> bool {
     };
     let is_short = group.contenders.len() < answers_min.unwrap_or(3) as usize;
     state.known_agents().any(|(node, agent)| {
-        let is_down = matches!(agent.health, NodeHealth::Failing(_)) || is_in_step(node);
-        is_short || Some(node) != leader && contends(node) && is_down
+        let is_unhealthy = matches!(agent.health, NodeHealth::Failing(_));
+        // A step may have stopped a follower, which then contends nowhere.
+        let session = state.node(node).and_then(|it| it.session);
+        let is_stopped =
+            !(state.groups()).any(|it| session.is_some_and(|id| it.contenders.contains_key(&id)));
+        let is_down =
+            contends(node) && (is_unhealthy || is_in_step(node)) || is_stopped && is_in_step(node);
+        is_short || Some(node) != leader && is_down
     })
 }

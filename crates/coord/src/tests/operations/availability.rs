@@ -93,26 +93,6 @@ fn service_that_crashed_counts_until_it_has_run_for_a_while_although_it_looks_he
 }
 
 #[test]
-fn node_that_is_drained_between_commands_leads_once_nobody_else_can() {
-    for has_failed in [true, false] {
-        let mut store = Store::new();
-        store.world.silent.push(store.nodes[0].id);
-        store.roll();
-        store.hand_over();
-        let result = match has_failed {
-            true => StepResult::Failed("no".into()),
-            false => StepResult::Done,
-        };
-        store.report(&store.order(), result).unwrap();
-        assert_eq!(store.admission("n1"), NodeAdmission::Draining);
-        store.world.expire(&store.nodes[1..]);
-        store.world.advance(60_000);
-        store.world.check("a", Phase::Active, Some(store.nodes[0]));
-        assert_eq!(store.orders(), []);
-    }
-}
-
-#[test]
 fn node_stays_drained_until_each_operation_that_failed_on_it_is_decided() {
     let mut store = Store::new();
     let [first, second] = [(); 2].map(|()| {

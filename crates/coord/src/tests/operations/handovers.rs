@@ -111,6 +111,16 @@ fn higher_priority_waits_for_a_follower_that_is_in_a_step_or_unhealthy() {
 }
 
 #[test]
+fn transfer_waits_for_a_follower_that_a_step_has_stopped() {
+    let mut store = Store::with_freshest(None);
+    store.restart_follower();
+    store.world.expire(&store.nodes[2..]);
+    let (group, to, mode) = (group("f"), None, TransferMode::Handover);
+    done(&store.world.apply(Command::Transfer { group, to, mode }));
+    store.world.check("f", Phase::Active, Some(store.nodes[0]));
+}
+
+#[test]
 fn repeated_handover_waits_for_a_follower_that_has_failed_meanwhile() {
     for is_compaction in [true, false] {
         let mut store = Store::with_freshest(None);

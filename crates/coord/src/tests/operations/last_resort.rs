@@ -1,0 +1,96 @@
+//! A step closes its node to elections, but leaves no group vacant for that.
+
+use quorate_types::{GroupSpec, Position, Report};
+
+use super::*;
+
+impl Store {
+    /// A step on n1, which does not come back by itself.
+    fn with_step(after: StepCondition, tries: u32) -> (Self, OperationNumber) {
+        let mut store = Self::new();
+        store.world.silent.push(store.nodes[0].id);
+        let on = StepPlace::Node(node("n1"));
+        let mut plan = plan(vec![vec![step(on, "restart", after)]]);
+        plan.limits.tries = tries;
+        let number = store.start(plan);
+        store.hand_over();
+        (store, number)
+    }
+
+    fn check_leader(&mut self, session: SessionKey) {
+        self.world.check("a", Phase::Active, Some(session));
+    }
+}
+
+#[test]
+fn drained_node_leads_once_its_command_is_over_and_only_until_another_can() {
+    let failed = || StepResult::Failed("no".into());
+    for (result, tries) in [(StepResult::Done, 3), (failed(), 3), (failed(), 1)] {
+        let (mut store, _) = Store::with_step(StepCondition::Drained, tries);
+        store.world.expire(&store.nodes[1..]);
+        store.world.advance(60_000);
+        store.world.check("a", Phase::Vacant, None);
+        store.report(&store.order(), result).unwrap();
+        store.world.advance(1_000);
+        store.check_leader(store.nodes[0]);
+        assert_eq!(store.orders(), []);
+        let back = store.world.open("n2");
+        store.world.contend(back, "a");
+        store.hand_over();
+        store.check_leader(back);
+        store.world.check("b", Phase::Active, Some(store.nodes[0]));
+    }
+}
+
+#[test]
+fn node_that_an_operator_has_cordoned_is_no_last_resort() {
+    let mut store = Store::new();
+    let (node, admission) = (node("n1"), NodeAdmission::Cordoned);
+    done(&store.world.apply(Command::AdmitNode { node, admission }));
+    store.start(plan(vec![vec![restart("n1")]]));
+    store.fail();
+    store.world.expire(&store.nodes[1..]);
+    store.world.advance(1_000);
+    store.world.check("a", Phase::Vacant, None);
+}
+
+#[test]
+fn compaction_is_stopped_for_a_group_that_has_nobody_else() {
+    let (mut store, _) = Store::with_step(StepCondition::Follows(group("a")), 3);
+    assert_eq!(store.orders().len(), 1);
+    store.world.expire(&store.nodes[1..]);
+    store.check_leader(store.nodes[0]);
+    assert_eq!(store.orders(), []);
+}
+
+#[test]
+fn step_waits_for_a_successor_to_prepare_and_its_node_leads_again_if_none_does() {
+    let mut store = Store::new();
+    let spec = GroupSpec {
+        readiness: true,
+        cooldown_ms: 5_000,
+        cooldown_max_ms: 60_000,
+        ..plain()
+    };
+    store.world.create("r", spec);
+    let ready = || Report::Ready {
+        position: Position(0),
+    };
+    let [first, second] = [store.nodes[0], store.nodes[1]];
+    store.world.contend(first, "r");
+    store.world.report(first, "r", ready()).unwrap();
+    store.world.contend(second, "r");
+    let number = store.start(plan(vec![vec![restart("n1")]]));
+    let released = Report::Released { position: None };
+    store.world.report(first, "r", released).unwrap();
+    store.hand_over();
+    store.world.check("r", Phase::Preparing, Some(second));
+    assert_eq!(store.orders(), []);
+    store.world.report(second, "r", Report::Failed).unwrap();
+    store.world.check("r", Phase::Preparing, Some(first));
+    store.world.report(first, "r", ready()).unwrap();
+    store.steer(number, OperationOrder::Pause).unwrap();
+    store.world.advance(600_000);
+    store.world.check("r", Phase::Active, Some(first));
+    assert_eq!(store.orders(), []);
+}
