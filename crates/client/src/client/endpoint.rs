@@ -10,6 +10,8 @@ use quorate_wire::{ApiClient, ClientTls, ConnectOptions};
 
 /// Least time between two renewals, so that calls which fail together share one.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+/// The same for connections that have never answered.
+const SILENCE_MIN: Duration = Duration::from_millis(200);
 /// From a TCP connection to the first answer, with TLS.
 const HANDSHAKE_ROUND_TRIPS: u32 = 4;
 
@@ -117,12 +119,18 @@ impl Endpoint {
     /// left alone while it may wait for a slow name server or network.
     pub(super) fn renew(&self, files: Option<&TlsFiles>) {
         let mut current = self.lock();
-        if current.renewed_at.elapsed() < RENEWAL_INTERVAL {
+        let now = Instant::now();
+        let is_due = current.answer_due.get().is_some_and(|due| *due <= now);
+        let is_silent = is_due && !current.has_answered;
+        let interval = if is_silent {
+            SILENCE_MIN
+        } else {
+            RENEWAL_INTERVAL
+        };
+        if now < current.renewed_at + interval {
             return;
         }
-        let now = Instant::now();
         current.renewed_at = now;
-        let is_silent = current.answer_due.get().is_some_and(|due| *due <= now);
         let mut options = current.options.clone();
         let tls = files.zip(options.tls.as_mut());
         let has_changed = tls.is_some_and(|(files, tls)| files.refresh(tls));

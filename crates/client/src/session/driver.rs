@@ -32,6 +32,8 @@ const BURST_MAX: usize = 512;
 const BACKLOG_MAX: usize = 100_000;
 /// After each server has failed this often in a row, the log says why.
 const WARNING_ROUNDS: usize = 8;
+/// Attempts to resume at a single endpoint that give up early.
+const HASTY_ATTEMPTS: usize = 3;
 /// While an agent's keep-alives are held back: how often to look whether they may go on.
 const ORDERS_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the driver tries to close a dropped session.
@@ -322,6 +324,10 @@ impl Driver {
         // Long enough for an answer through the leader, short enough for another try.
         let timeout = match self.session {
             None => Duration::from_secs(3),
+            // A load balancer may choose the silent server again, and a third of the TTL is left.
+            Some(_) if self.client.server_count() == 1 && self.failures <= HASTY_ATTEMPTS => {
+                self.pace.hasty_timeout()
+            }
             Some(_) => (self.ttl / 3).clamp(Duration::from_millis(200), Duration::from_secs(2)),
         };
         let (client, at) = (self.client.clone(), self.at);

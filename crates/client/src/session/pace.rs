@@ -77,6 +77,13 @@ impl Pace {
         interval.clamp(INTERVAL_MIN, INTERVAL_MAX)
     }
 
+    /// How long a healthy server may take to accept a new connection and answer on it.
+    pub(crate) fn hasty_timeout(&self) -> Duration {
+        let (mean, deviation) = self.rtt.unwrap_or_default();
+        let share = (self.ttl / 16).clamp(Duration::from_millis(200), Duration::from_secs(2));
+        share.max(mean * 6 + deviation * 4)
+    }
+
     /// When the oldest unanswered keep-alive is so old that another server should be tried.
     pub(crate) fn silent_at(&self) -> Option<Time> {
         let (mean, deviation) = self.rtt.unwrap_or_default();
