@@ -231,6 +231,7 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
     let mut watching = Watching::start(&client, "");
     watching.until_synced().await.with_context(what)?;
     let mut held: BTreeSet<GroupName> = watching.follower().held_by(&name).into_iter().collect();
+    let led = held.clone();
     let done = client.admit_node(&name, NodeAdmission::Draining).await?;
     if args.no_wait {
         return context.done(
@@ -253,6 +254,16 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
         let hint = format!(
             "the drain continues: `quorate status` shows its progress, `quorate why GROUP` what is missing, `quorate node uncordon {name}` cancels it"
         );
+        return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
+    }
+    let is_vacant = |it: &&GroupName| {
+        let state = watching.follower().get(it);
+        state.is_some_and(|it| it.phase == Phase::Vacant)
+    };
+    if let Some(group) = led.iter().find(is_vacant) {
+        let message = format!("{}: it leads nothing, but `{group}` has no leader", what());
+        let hint =
+            format!("see `quorate why {group}`; `quorate node uncordon {name}` lets it lead");
         return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
     }
     let ms = |gap: Duration| (gap.as_secs_f64() * 1e6).round() / 1e3;
