@@ -174,7 +174,7 @@ impl Etcd {
         serializable: bool,
     ) -> Result<Arc<Version>, Status> {
         let index = if serializable {
-            (self.api.contact.caught_up().await).map_err(|_| errors::behind())?;
+            (self.api.contact.caught_up().await).map_err(|_| behind())?;
             LogIndex::ZERO
         } else {
             self.read_index().await?
@@ -196,7 +196,7 @@ impl Etcd {
         };
         tokio::time::timeout(REACH_TIMEOUT, reached)
             .await
-            .map_err(|_| errors::behind())
+            .map_err(|_| behind())
     }
 
     /// The index of what was committed anywhere when the call arrived.
