@@ -59,7 +59,7 @@ impl KvChange {
 /// # Invariants
 /// - `swept <= compacted <= revision`; `revision` and `compaction` never decrease.
 /// - The history has every change after `swept`, of own keys only from `own_compacted` on. Of those
-/// below `compaction`, a prefix may be gone.
+///   below `compaction`, a prefix may be gone.
 /// - `index` is derived from its log and from the versions that were current at its start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KvStore {
