@@ -102,10 +102,10 @@ impl Agent {
         }
         match (offered.take(), &health) {
             (Some((_, was)), NodeHealth::Failing(why)) if !fails(&was) => {
-                log(&format!("the health command fails: {why:?}"));
+                log(&format!("this node counts as unhealthy: {why:?}"));
             }
-            (Some((_, was)), NodeHealth::Passing) if fails(&was) => {
-                log("the health command passes");
+            (Some((_, was)), now) if fails(&was) && !fails(now) => {
+                log("this node no longer counts as unhealthy");
             }
             _ => {}
         }

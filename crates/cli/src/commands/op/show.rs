@@ -19,6 +19,7 @@ fn status(operation: &OperationDetail) -> String {
     match (operation.is_cancelled, operation.is_over) {
         (true, true) => "cancelled".to_owned(),
         (true, false) if operation.view.paused.is_none() => "cancelling".to_owned(),
+        (true, false) => "cancelling, paused".to_owned(),
         _ => word(&operation.view.status),
     }
 }
