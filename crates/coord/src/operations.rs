@@ -408,5 +408,11 @@ impl State {
             node: None,
             what: what.into(),
         });
+        if self
+            .known_agents()
+            .any(|(node, _)| self.has_old_session(node))
+        {
+            self.reconsider_handovers();
+        }
     }
 }

@@ -83,7 +83,8 @@ pub(crate) struct Bid {
     ordered: bool,
     /// Elected only if nobody else is eligible.
     pub(crate) last: bool,
-    /// Its health command fails, or it keeps crashing. It leads only if nobody else can.
+    /// Its health command fails, a step may have killed it, or it keeps crashing. It leads only if
+    /// nobody else can.
     pub(crate) is_ailing: bool,
 }
 
@@ -251,23 +252,33 @@ impl State {
         let cooldown = group.cooldown(&node.spec.name);
         let is_failing = cooldown.is_some_and(|it| it.strict && it.until > self.cluster_time);
         let contender = group.contenders.get(&session)?;
-        let last = !self.is_last_resort(node, &group.key.name);
+        let last = !self.is_last_resort(node, group);
         (!is_failing && missing_label(group, node).is_none())
             .then(|| self.bid_of(group, session, contender, node, false, last))
     }
 
-    /// The best contender that only a step of an operation keeps from being elected.
-    pub(super) fn last_resort(&self, group: &Group) -> Option<(Bid, Criterion)> {
-        let bids = group.contenders.iter().filter_map(|(session, contender)| {
+    /// The usual winner, unless there is none or it ails, and a contender that only a step of an
+    /// operation closes does better. `is_fresh` says whether a contender has the data.
+    pub(super) fn or_last_resort(
+        &self,
+        group: &Group,
+        usual: Option<(Bid, Criterion)>,
+        is_fresh: impl Fn(SessionId) -> bool,
+    ) -> Option<(Bid, Criterion)> {
+        if usual.as_ref().is_some_and(|(bid, _)| !bid.is_ailing) {
+            return usual;
+        }
+        let fresh = group.contenders.iter().filter(|(it, _)| is_fresh(**it));
+        let bids = fresh.filter_map(|(session, contender)| {
             let found = self.session(*session).filter(|it| !it.revoked)?;
             let node = self.node(found.node.as_ref()?)?;
             let has_room =
                 node.has_tenure_room() && (node.has_preparing_room() || !group.spec.readiness);
-            let may =
-                has_room && !contender.withdrawing && self.is_last_resort(node, &group.key.name);
+            let may = has_room && !contender.withdrawing && self.is_last_resort(node, group);
             may.then(|| self.bid_for_its_data(group, *session))?
         });
-        best(bids.collect(), &group.key.name)
+        let last_resort = best(bids.collect(), &group.key.name);
+        (last_resort.filter(|(bid, _)| usual.is_none() || !bid.is_ailing)).or(usual)
     }
 
     fn bid_of(
@@ -291,6 +302,7 @@ impl State {
             last,
             is_ailing: !ordered
                 && (self.fails_health(&node.spec.name)
+                    || self.may_be_dead(&node.spec.name)
                     || self.is_unsteady(&node.spec.name) && self.has_replica_set(group.id)),
         }
     }

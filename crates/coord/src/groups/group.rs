@@ -382,7 +382,9 @@ impl GroupBody {
         self.predecessor.is_some() || tenure.is_some_and(|it| it.activated_at.is_some())
     }
 
-    pub(super) fn holder_withdraws(&self) -> bool {
+    /// Whether its holder has withdrawn, and so stops even without a successor.
+    #[must_use]
+    pub fn holder_withdraws(&self) -> bool {
         self.holder()
             .and_then(|h| self.contenders.get(&h))
             .is_some_and(|c| c.withdrawing)

@@ -54,6 +54,9 @@ impl State {
         }
         let kind = pending.kind;
         match self.choose(group, group.is_prepared_for(), group.holder()) {
+            Some((bid, _)) if self.would_worsen(group, &bid) => {
+                self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
+            }
             Some((bid, _)) => self.start_drain(cx, id, Some(&bid), kind),
             // A holder that withdrew stops even without a successor; others keep leading.
             None if group.holder_withdraws() => self.start_drain(cx, id, None, kind),
@@ -64,6 +67,23 @@ impl State {
         }
     }
 
+    /// Whether a step would have a healthy leader hand over to a successor that ails.
+    fn would_worsen(&self, group: &Group, successor: &Bid) -> bool {
+        let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
+        let is_for_step = |it| self.is_drained_by_step(it) || self.is_barred(it, &group.key.name);
+        successor.is_ailing
+            && self.has_planners()
+            && !group.holder_withdraws()
+            && leader.is_some_and(|it| is_for_step(it) && !self.fails_health(it))
+    }
+
+    /// Whether a step's handover waits for a healthy successor.
+    #[must_use]
+    pub fn awaits_healthy_successor(&self, group: &Group) -> bool {
+        let next = self.choose(group, group.is_prepared_for(), group.holder());
+        next.is_some_and(|(bid, _)| self.would_worsen(group, &bid))
+    }
+
     /// The best contender whose priority is above the holder's, if it can take over.
     pub(crate) fn outranking(&self, group: &Group) -> Option<Bid> {
         let holder = group.holder()?;
@@ -72,8 +92,13 @@ impl State {
         {
             return None;
         }
-        let mut bids = self.bids(group, group.is_prepared_for(), Some(holder));
-        bids.retain(|bid| bid.priority > priority && !self.fails_health(&bid.node));
+        let bids = self.bids(group, group.is_prepared_for(), Some(holder));
+        let is_well = |node| !self.fails_health(node) && !self.may_be_dead(node);
+        let bids: Vec<_> = (bids
+            .iter()
+            .filter(|bid| bid.priority > priority && is_well(&bid.node)))
+        .cloned()
+        .collect();
         crate::groups::elect::best(bids, &group.key.name).map(|(bid, _)| bid)
     }
 
@@ -158,7 +183,7 @@ impl State {
             return;
         }
         let next = self.choose(group, group.is_prepared_for(), group.holder());
-        match next {
+        match next.filter(|(bid, _)| !self.would_worsen(group, bid)) {
             Some((bid, _)) => {
                 self.replace_successor(
                     cx,

@@ -28,7 +28,7 @@ use crate::state::State;
 
 /// How often the new half of a split checks whether it may elect a leader.
 const SPLIT_CHECK_MS: u64 = 500;
-/// How often a vacant group checks whether the command on a drained contender has ended.
+/// How often a vacant group checks whether a contender that a step has drained may lead.
 const STEP_CHECK_MS: u64 = 1_000;
 
 impl State {
@@ -373,7 +373,7 @@ impl State {
             group = self.by_id(id);
         }
         let elected = self.choose(group, group.spec.readiness, None);
-        match elected.or_else(|| self.last_resort(group)) {
+        match self.or_last_resort(group, elected, |_| true) {
             None => {
                 let is_in_step =
                     (self.contending_nodes(group)).any(|it| self.is_drained_by_step(it));

@@ -415,7 +415,8 @@ impl State {
         let is_fresh =
             |session| reached(session).is_some_and(|at| is_complete || at == tally.highest());
         let usual = self.freshest(group, is_complete, reached);
-        if let Some(elected) = usual.filter(|(bid, _)| is_fresh(bid.session)) {
+        let usual = usual.filter(|(bid, _)| is_fresh(bid.session));
+        if let Some(elected) = usual.and_then(|it| self.or_last_resort(group, Some(it), is_fresh)) {
             return Ok(elected);
         }
         let fresh = || tally.answers.iter().filter(|it| is_fresh(it.session));

@@ -156,7 +156,7 @@ impl State {
             }
             Kind::Heard(session, at) => {
                 // No progress: a service that keeps crashing must not renew the deadline.
-                let is_taken = self.note_heard(session, at);
+                let is_taken = self.note_heard(cx, session, at);
                 cx.changed |= is_taken;
                 return is_taken;
             }

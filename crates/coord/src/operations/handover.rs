@@ -31,14 +31,15 @@ impl State {
             StepCondition::Nothing => {}
             StepCondition::Drained => {
                 let admission = self.node(node).map(|it| it.admission);
-                if let Some(before) = admission.filter(|it| *it != NodeAdmission::Draining) {
+                let Some(before) = admission else { return };
+                if before != NodeAdmission::Draining {
                     let mut step = self.step_mut(number, at);
                     step.drained = true;
                     step.record.was_cordoned = before == NodeAdmission::Cordoned;
-                    drop(step);
-                    self.admit_node(cx, node, NodeAdmission::Draining)
-                        .expect("a known node can be drained");
                 }
+                // Also if it is draining already: an operator may have called a handover off.
+                self.admit_node(cx, node, NodeAdmission::Draining)
+                    .expect("a known node can be drained");
             }
             StepCondition::Follows(group) => {
                 // A new transfer would overwrite one that an operator has ordered.
@@ -53,7 +54,11 @@ impl State {
 
     pub(super) fn has_handed_over(&self, condition: &StepCondition, node: &NodeName) -> bool {
         // Until a successor leads, it may fail or lack data, and the node is needed again.
-        let may_return = |group: &Group| group.holder_last.as_ref() == Some(node);
+        let may_return = |group: &Group| {
+            let can_prepare = group.cooldown(node).is_none_or(|it| !it.strict);
+            group.holder_last.as_ref() == Some(node)
+                && (can_prepare || group.phase == Phase::Polling)
+        };
         match condition {
             StepCondition::Nothing => true,
             StepCondition::Drained => self.node(node).is_none_or(|it| {
@@ -100,14 +105,17 @@ impl State {
         steps.any(|(_, it)| it.node.as_ref() == Some(node) && it.has_closed_node())
     }
 
-    /// Whether a node that is closed to a group may lead it all the same if nobody else can: only
-    /// steps close it, and none runs a command that may restart it. A compaction is stopped.
-    pub(crate) fn is_last_resort(&self, node: &Node, group: &GroupName) -> bool {
+    /// Whether a node that only steps close to a group may lead it if nobody else can. A compaction
+    /// is stopped for that.
+    pub(crate) fn is_last_resort(&self, node: &Node, group: &Group) -> bool {
         let name = &node.spec.name;
+        // A command may have wiped the node. Only a poll or its health can show that it has data.
+        let may_have_data =
+            || self.is_polled(group) || self.passes_health(name) || !self.is_taken(name);
         match node.admission {
-            _ if !self.has_planners() => false,
-            NodeAdmission::Open => self.is_barred(name, group),
-            _ => self.is_drained_by_step(name) && !self.runs_restart(name),
+            _ if !self.has_planners() || self.may_be_dead(name) => false,
+            NodeAdmission::Open => self.is_barred(name, &group.key.name),
+            _ => self.is_drained_by_step(name) && !self.runs_restart(name) && may_have_data(),
         }
     }
 

@@ -7,6 +7,7 @@ use quorate_types::{ClusterTime, NodeName, SessionId};
 use serde::{Deserialize, Serialize};
 
 use super::{Step, StepPhase};
+use crate::context::Context;
 use crate::state::State;
 
 /// A service that stops outside a step counts as unavailable for at least this many TTLs.
@@ -52,6 +53,13 @@ impl State {
         old.is_some() && old == self.session_of(node)
     }
 
+    /// Whether a step's command may have killed the process that has a node's session. False while
+    /// no operation runs, since nobody then looks for its keep-alives.
+    #[must_use]
+    pub fn may_be_dead(&self, node: &NodeName) -> bool {
+        self.has_old_session(node) && !self.operations.is_idle()
+    }
+
     /// A node's session if it needs keep-alives to count, and after which time.
     pub(super) fn unheard_session(&self, node: &NodeName) -> Option<(SessionId, ClusterTime)> {
         Some((self.session_of(node)?, self.doubt_of(node)?.since))
@@ -79,13 +87,19 @@ impl State {
     }
 
     /// Ends the doubt about a session that was alive at `at`, unless the doubt is newer.
-    pub(super) fn note_heard(&mut self, session: SessionId, at: ClusterTime) -> bool {
+    pub(super) fn note_heard(
+        &mut self,
+        cx: &mut Context<'_>,
+        session: SessionId,
+        at: ClusterTime,
+    ) -> bool {
         let Some(node) = self.session(session).and_then(|it| it.node.clone()) else {
             return false;
         };
         let is_over = self.doubt_of(&node).is_some_and(|it| it.since <= at);
         if is_over {
             Arc::make_mut(&mut self.operations).known_agents[&node].doubt = None;
+            self.reconsider_node(cx, &node);
         }
         is_over
     }

@@ -90,11 +90,17 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
             "if the missing data does not return, `quorate accept-loss {name}` shows the way out"
         )
     });
-    let is_held =
-        found.phase == Phase::Active && found.pending.is_some() && state.poll_would_wait(group);
-    let held = is_held.then(|| {
+    let cause =
+        if found.phase != Phase::Active || found.pending.is_none() || group.holder_withdraws() {
+            None
+        } else if state.poll_would_wait(group) {
+            Some("a node that must answer the poll is away, unhealthy or in a step")
+        } else {
+            (state.awaits_healthy_successor(group)).then_some("no other open node is healthy")
+        };
+    let held = cause.map(|cause| {
         format!(
-            "the handover waits: a node that must answer the poll is away, unhealthy or in a step. \
+            "the handover waits: {cause}. \
              See `quorate op agents`; `quorate group transfer {name} --force` does not wait"
         )
     });

@@ -158,7 +158,7 @@ fn undone(
         Phase::Vacant if may_grant && earlier.is_some_and(|it| it.phase != Phase::Vacant) => {
             idle_in_vain(group, state)
         }
-        Phase::Active if may_await_answers(group, state) => None,
+        Phase::Active if may_await_answers(group, state) || may_await_health(group, state) => None,
         Phase::Active if can_follow && pending.is_some_and(|p| p.not_before <= now) => {
             Some("should change hands, and has a possible successor")
         }
@@ -203,7 +203,7 @@ fn undone(
     }
 }
 
-/// Finds a vacant group whose contender is only closed by a step that runs no command.
+/// Finds a vacant group whose contender is well, and only closed by a step that runs no command.
 fn idle_in_vain(group: &Group, state: &State) -> Option<&'static str> {
     let steps = || state.operations().flat_map(|(_, it)| &it.steps);
     let is_idle = |(session, contender): (&SessionId, &quorate_coord::Contender)| {
@@ -215,7 +215,12 @@ fn idle_in_vain(group: &Group, state: &State) -> Option<&'static str> {
             && group.cooldown(&node.spec.name).is_none()
             && has_room(node, state);
         let runs = own().any(|it| matches!(it.phase, StepPhase::Ordered { .. }));
-        (is_fit && !runs && own().any(Step::has_closed_node)).then_some(())
+        let mut agents = state.known_agents();
+        let passes =
+            agents.any(|(name, it)| *name == node.spec.name && it.health == NodeHealth::Passing);
+        let is_well =
+            !state.is_unheard(&node.spec.name) && (passes || own().all(|it| it.attempt == 0));
+        (is_fit && is_well && !runs && own().any(Step::has_closed_node)).then_some(())
     };
     group.contenders.iter().find_map(is_idle)?;
     Some("fell vacant, though a step that runs nothing has a contender")
@@ -255,4 +260,24 @@ pub(super) fn may_await_answers(group: &Group, state: &State) -> bool {
             contends(node) && (is_unhealthy || is_in_step(node)) || is_stopped && is_in_step(node);
         is_short || Some(node) != leader && is_down
     })
+}
+
+/// Whether a step's handover may wait, because no other open contender is known to be well.
+fn may_await_health(group: &Group, state: &State) -> bool {
+    let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
+    let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
+    let is_well = |node: &Node| {
+        let name = &node.spec.name;
+        let mut agents = state.known_agents();
+        !state.is_unheard(name)
+            && !agents.any(|(of, it)| of == name && matches!(it.health, NodeHealth::Failing(_)))
+    };
+    let others = group
+        .contenders
+        .keys()
+        .filter(|it| Some(**it) != group.holder());
+    steps.any(|it| it.node.as_ref() == leader && !it.is_over())
+        && !others
+            .filter_map(|it| surely_eligible(state, group, *it))
+            .any(is_well)
 }

@@ -1,8 +1,14 @@
 //! A step closes its node to elections, but leaves no group vacant for that.
 
-use quorate_types::{GroupSpec, Position, Report};
+use quorate_types::{GroupSpec, NodeHealth, Position, Report};
 
 use super::*;
+
+fn ready() -> Report {
+    Report::Ready {
+        position: Position(0),
+    }
+}
 
 impl Store {
     /// A step on n1, which does not come back by itself.
@@ -17,20 +23,46 @@ impl Store {
         (store, number)
     }
 
+    /// n1 leads the group `r`, for which contenders prepare. n2 follows.
+    fn with_readiness() -> Self {
+        let mut store = Self::new();
+        let spec = GroupSpec {
+            readiness: true,
+            cooldown_ms: 5_000,
+            cooldown_max_ms: 60_000,
+            ..plain()
+        };
+        store.world.create("r", spec);
+        let [first, second] = [store.nodes[0], store.nodes[1]];
+        store.world.contend(first, "r");
+        store.world.report(first, "r", ready()).unwrap();
+        store.world.contend(second, "r");
+        store
+    }
+
     fn check_leader(&mut self, session: SessionKey) {
         self.world.check("a", Phase::Active, Some(session));
     }
 }
 
 #[test]
-fn drained_node_leads_once_its_command_is_over_and_only_until_another_can() {
-    let failed = || StepResult::Failed("no".into());
-    for (result, tries) in [(StepResult::Done, 3), (failed(), 3), (failed(), 1)] {
+fn drained_node_leads_once_it_is_seen_to_be_well_and_only_until_another_can() {
+    for tries in [3, 1] {
         let (mut store, _) = Store::with_step(StepCondition::Drained, tries);
         store.world.expire(&store.nodes[1..]);
-        store.world.advance(60_000);
-        store.world.check("a", Phase::Vacant, None);
-        store.report(&store.order(), result).unwrap();
+        let stays_vacant = |store: &mut Store| {
+            store.world.advance(60_000);
+            store.world.check("a", Phase::Vacant, None);
+        };
+        store.set_health(0, NodeHealth::Passing);
+        stays_vacant(&mut store);
+        store.fail();
+        // The command may have killed the process that has the session.
+        stays_vacant(&mut store);
+        store.set_health(0, NodeHealth::Failing("empty".into()));
+        store.world.silent.clear();
+        stays_vacant(&mut store);
+        store.set_health(0, NodeHealth::Passing);
         store.world.advance(1_000);
         store.check_leader(store.nodes[0]);
         assert_eq!(store.orders(), []);
@@ -43,14 +75,33 @@ fn drained_node_leads_once_its_command_is_over_and_only_until_another_can() {
 }
 
 #[test]
+fn drained_node_that_is_well_goes_before_an_open_one_that_is_not() {
+    let (mut store, _) = Store::with_step(StepCondition::Drained, 1);
+    store.world.silent.clear();
+    store.fail();
+    store.set_health(0, NodeHealth::Passing);
+    store.world.advance(60_000);
+    let ailing = 1 + usize::from(store.world.group("a").holder() == Some(store.nodes[1].id));
+    store.set_health(ailing, NodeHealth::Failing("down".into()));
+    store.world.expire(&[store.nodes[3 - ailing]]);
+    store.world.advance(60_000);
+    store.check_leader(store.nodes[0]);
+    store.set_health(ailing, NodeHealth::Passing);
+    store.world.advance(1_000);
+    store.hand_over();
+    store.check_leader(store.nodes[ailing]);
+}
+
+#[test]
 fn node_that_an_operator_has_cordoned_is_no_last_resort() {
     let mut store = Store::new();
     let (node, admission) = (node("n1"), NodeAdmission::Cordoned);
     done(&store.world.apply(Command::AdmitNode { node, admission }));
     store.start(plan(vec![vec![restart("n1")]]));
     store.fail();
+    store.set_health(0, NodeHealth::Passing);
     store.world.expire(&store.nodes[1..]);
-    store.world.advance(1_000);
+    store.world.advance(60_000);
     store.world.check("a", Phase::Vacant, None);
 }
 
@@ -64,22 +115,24 @@ fn compaction_is_stopped_for_a_group_that_has_nobody_else() {
 }
 
 #[test]
+fn higher_priority_waits_until_its_process_is_known_to_have_survived_a_compaction() {
+    for result in [StepResult::Done, StepResult::Failed("no".into())] {
+        let (mut store, _) = Store::with_step(StepCondition::Follows(group("a")), 1);
+        store.world.contend_at(store.nodes[0], "a", 9);
+        store.report(&store.order(), result).unwrap();
+        store.world.advance(5_000);
+        assert_eq!(store.world.group("a").phase, Phase::Active);
+        store.world.silent.clear();
+        store.world.advance(5_000);
+        store.hand_over();
+        store.check_leader(store.nodes[0]);
+    }
+}
+
+#[test]
 fn step_waits_for_a_successor_to_prepare_and_its_node_leads_again_if_none_does() {
-    let mut store = Store::new();
-    let spec = GroupSpec {
-        readiness: true,
-        cooldown_ms: 5_000,
-        cooldown_max_ms: 60_000,
-        ..plain()
-    };
-    store.world.create("r", spec);
-    let ready = || Report::Ready {
-        position: Position(0),
-    };
+    let mut store = Store::with_readiness();
     let [first, second] = [store.nodes[0], store.nodes[1]];
-    store.world.contend(first, "r");
-    store.world.report(first, "r", ready()).unwrap();
-    store.world.contend(second, "r");
     let number = store.start(plan(vec![vec![restart("n1")]]));
     let released = Report::Released { position: None };
     store.world.report(first, "r", released).unwrap();
@@ -93,4 +146,17 @@ fn step_waits_for_a_successor_to_prepare_and_its_node_leads_again_if_none_does()
     store.world.advance(600_000);
     store.world.check("r", Phase::Active, Some(first));
     assert_eq!(store.orders(), []);
+}
+
+#[test]
+fn step_mends_the_last_leader_of_a_group_in_which_nobody_can_prepare() {
+    let mut store = Store::with_readiness();
+    let [first, second] = [store.nodes[0], store.nodes[1]];
+    store.start(plan(vec![vec![restart("n1")]]));
+    store.world.release(first, "r", None);
+    store.hand_over();
+    for session in [second, first] {
+        store.world.report(session, "r", Report::Failed).unwrap();
+    }
+    assert_eq!(store.orders().len(), 1);
 }
