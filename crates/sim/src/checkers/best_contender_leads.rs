@@ -31,7 +31,9 @@ pub(crate) fn surely_eligible<'a>(
     session: SessionId,
 ) -> Option<&'a Node> {
     let is_unlimited = |node: &&Node| node.spec.max_tenures == 0 && node.spec.max_preparing == 0;
-    eligible(state, group, session).filter(is_unlimited)
+    // A session that a step may have killed goes last, until it is heard.
+    let is_heard = |node: &&Node| !state.may_be_dead(&node.spec.name);
+    (eligible(state, group, session).filter(is_unlimited)).filter(is_heard)
 }
 
 /// The node of a contender that may lead the group if its limits allow.

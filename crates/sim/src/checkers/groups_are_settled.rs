@@ -222,7 +222,8 @@ fn idle_in_vain(group: &Group, state: &State) -> Option<&'static str> {
             !state.is_unheard(&node.spec.name) && (passes || own().all(|it| it.attempt == 0));
         (is_fit && is_well && !runs && own().any(Step::has_closed_node)).then_some(())
     };
-    group.contenders.iter().find_map(is_idle)?;
+    let has_last_resorts = state.feature_level() >= FeatureLevel(3);
+    (group.contenders.iter().find_map(is_idle)).filter(|()| has_last_resorts)?;
     Some("fell vacant, though a step that runs nothing has a contender")
 }
 
@@ -252,12 +253,8 @@ pub(super) fn may_await_answers(group: &Group, state: &State) -> bool {
     let is_short = group.contenders.len() < answers_min.unwrap_or(3) as usize;
     state.known_agents().any(|(node, agent)| {
         let is_unhealthy = matches!(agent.health, NodeHealth::Failing(_));
-        // A step may have stopped a follower, which then contends nowhere.
-        let session = state.node(node).and_then(|it| it.session);
-        let is_stopped =
-            !(state.groups()).any(|it| session.is_some_and(|id| it.contenders.contains_key(&id)));
-        let is_down =
-            contends(node) && (is_unhealthy || is_in_step(node)) || is_stopped && is_in_step(node);
+        // A step may have stopped a follower, which then no longer contends.
+        let is_down = contends(node) && is_unhealthy || is_in_step(node);
         is_short || Some(node) != leader && is_down
     })
 }
