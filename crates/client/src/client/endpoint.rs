@@ -58,7 +58,7 @@ struct Connections {
     sessions: ApiClient,
     options: ConnectOptions,
     renewed_at: Instant,
-    /// When a server that has accepted the connection should have answered.
+    /// The deadline for the server's first answer; set once TCP has connected.
     answer_due: Arc<OnceLock<Instant>>,
     has_answered: bool,
 }

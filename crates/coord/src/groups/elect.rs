@@ -257,8 +257,9 @@ impl State {
             .then(|| self.bid_of(group, session, contender, node, false, last))
     }
 
-    /// The usual winner, unless there is none or it ails, and a contender that only a step of an
-    /// operation closes does better. `is_fresh` says whether a contender has the data.
+    /// Returns `usual` if it is healthy. Otherwise prefers a contender that is excluded only by an
+    /// operation's step: a healthy one, or any if `usual` is `None`. `is_fresh` says whether a
+    /// contender has the newest data.
     pub(super) fn or_last_resort(
         &self,
         group: &Group,

@@ -49,7 +49,7 @@ pub(super) const OWN: usize = 1;
 ///   only visible.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Index {
-    /// Of users' keys, and of the state machine's own, which can be trimmed alone.
+    /// Users' keys and keys below `/quorate/` have one each, so the latter can be trimmed alone.
     pub(super) histories: [History; 2],
     pub(super) live: OrdMap<Blob, Arc<Filed>>,
     pub(super) leases: OrdSet<(u64, Blob)>,

@@ -12,7 +12,7 @@ impl KeyRange {
 }
 
 impl KvStore {
-    /// The oldest revision at which own keys can be read and watched.
+    /// The oldest revision at which keys below `/quorate/` can be read and watched.
     #[must_use]
     pub fn own_compacted(&self) -> u64 {
         self.own_compacted.max(self.compacted())
@@ -27,7 +27,7 @@ impl KvStore {
         }
     }
 
-    /// The changes of own keys that can still be watched, in order.
+    /// The retained changes of keys below `/quorate/`, oldest first.
     pub fn own_changes(&self) -> impl Iterator<Item = &KvChange> {
         self.index.histories[OWN].changes(self.own_compacted())
     }
@@ -37,7 +37,7 @@ impl KvStore {
         self.index.histories[OWN].position(before.min(self.revision))
     }
 
-    /// Drops the changes of own keys before a revision, all at once.
+    /// Drops the changes of keys below `/quorate/` before a revision, all at once.
     pub(crate) fn trim(&mut self, before: u64) {
         for _ in 0..self.trim_effort(before) {
             self.index.forget_first(OWN);

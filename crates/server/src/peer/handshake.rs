@@ -272,7 +272,8 @@ impl Introduction {
         frame
     }
 
-    /// Whether a refusal is [`RefusedPeer::DiskChanged`]. Only its text is sent, so that must stay.
+    /// Whether a refusal is [`RefusedPeer::DiskChanged`]. Peers send only the message, so its
+    /// wording must not change.
     pub(super) fn refuses_disk(&self, words: &str) -> bool {
         words.starts_with(&format!("member {} has disk ", self.own))
     }

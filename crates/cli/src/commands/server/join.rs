@@ -28,7 +28,7 @@ pub(super) async fn is_founder(config: &ServerConfig, context: &Context) -> anyh
     let client = client(config, context)?;
     match tokio::time::timeout(ASK_TIMEOUT, client.status()).await {
         Ok(Ok(status)) => Ok(status.members.iter().any(|it| it.id == founder.id)),
-        // A guess would be written to the data directory.
+        // Do not assume that this is a founder: that identity would be stored for good.
         Ok(Err(error)) if *error.kind() == ErrorKind::Denied => {
             let message = format!("ask the members in --join: {error}");
             Err(Failure::usage(message)
