@@ -221,6 +221,33 @@ async fn a_client_behind_a_balancer_leaves_a_server_that_never_answers() {
     opening.await.unwrap().unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_holder_behind_a_balancer_keeps_its_command_when_its_server_freezes() {
+    let mut cluster = Cluster::start();
+    let leader = cluster.leader().await;
+    let frozen = (leader + 1) % 3;
+    let targets = [frozen, leader].map(|at| cluster.endpoint(at).replace("http://", ""));
+    let chosen = Arc::new(AtomicUsize::new(0));
+    let (endpoint, connections) = balance(targets, Arc::clone(&chosen));
+    let notes = cluster.directory().join("notes");
+    let script = "echo began >> $NOTES; trap 'echo stopped >> $NOTES' TERM; sleep 600 & wait";
+    let mut contend = ask(
+        &endpoint,
+        &["contend", "g", "--create", "--ttl", "6s", "--"],
+    );
+    let _holder = Process::spawn(contend.args(["sh", "-c", script]).env("NOTES", &notes));
+    let noted = || std::fs::read_to_string(&notes).unwrap_or_default();
+    eventually("COMMAND runs", || (noted() == "began\n").then_some(()));
+    connections.try_iter().for_each(drop);
+    cluster.server(frozen).signal(Signal::STOP);
+    // The balancer notices late: the first two attempts reach the frozen server again.
+    connections.iter().take(2).for_each(drop);
+    chosen.store(1, Ordering::SeqCst);
+    // Nothing is to happen, for longer than the lease.
+    tokio::time::sleep(std::time::Duration::from_secs(6)).await;
+    assert_eq!(noted(), "began\n");
+}
+
 #[test]
 fn an_agent_that_cannot_hear_its_orders_counts_as_away() {
     let cluster = Cluster::start();

@@ -324,7 +324,7 @@ impl Driver {
         // Long enough for an answer through the leader, short enough for another try.
         let timeout = match self.session {
             None => Duration::from_secs(3),
-            // A load balancer may choose the silent server again, and a third of the TTL is left.
+            // A load balancer may choose the silent server again, and the lease is running out.
             Some(_) if self.client.server_count() == 1 && self.failures <= HASTY_ATTEMPTS => {
                 self.pace.hasty_timeout()
             }

@@ -23,6 +23,8 @@ pub(crate) struct Pace {
     /// Smoothed share of keep-alives that were never answered.
     loss: f64,
     sent: BTreeMap<u64, Time>,
+    /// Whether the current stream has answered a keep-alive.
+    has_answered: bool,
 }
 
 impl Pace {
@@ -32,6 +34,7 @@ impl Pace {
             rtt: None,
             loss: 0.0,
             sent: BTreeMap::new(),
+            has_answered: false,
         }
     }
 
@@ -55,11 +58,13 @@ impl Pace {
                 (deviation * 3 + mean.abs_diff(took)) / 4,
             ),
         });
+        self.has_answered = true;
         self.count(false);
     }
 
     /// The stream broke: all unanswered keep-alives are lost.
     pub(crate) fn broken(&mut self) {
+        self.has_answered = false;
         for _ in 0..std::mem::take(&mut self.sent).len() {
             self.count(true);
         }
@@ -87,7 +92,9 @@ impl Pace {
     /// When the oldest unanswered keep-alive is so old that another server should be tried.
     pub(crate) fn silent_at(&self) -> Option<Time> {
         let (mean, deviation) = self.rtt.unwrap_or_default();
-        let limit = (self.ttl / 3)
+        // Leave a server halfway through the lease, since a guard stops its command at three
+        // quarters. A new stream gets longer: its round trip is not known.
+        let limit = (self.ttl / if self.has_answered { 6 } else { 3 })
             .max(mean * 2 + deviation * 4)
             .max(SILENCE_MIN);
         self.sent.values().next().map(|oldest| *oldest + limit)
@@ -113,10 +120,12 @@ mod tests {
         for seq in 50..60 {
             pace.sent(seq, Time(seq * 1_000 * MS));
         }
-        assert_eq!(pace.silent_at(), Some(Time(51_000 * MS)));
+        assert_eq!(pace.silent_at(), Some(Time(50_500 * MS)));
         pace.broken();
         assert!(pace.interval() < calm / 2);
         assert_eq!(pace.silent_at(), None);
+        pace.sent(60, Time(60_000 * MS));
+        assert_eq!(pace.silent_at(), Some(Time(61_000 * MS)));
     }
 
     #[test]
