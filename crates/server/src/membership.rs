@@ -190,6 +190,8 @@ impl Roster {
             if until <= now {
                 dialled.remove(&id);
                 self.peers.remove(id);
+                // Nobody asks it again, so its answer must not be awaited.
+                self.introduction.probation.note(id, false);
                 tracing::info!(peer = id.0, "no longer connecting to a removed member");
             }
         }

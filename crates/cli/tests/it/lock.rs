@@ -164,3 +164,12 @@ fn a_lock_without_a_command_is_held_until_it_is_stopped() {
     assert_eq!(holding.wait(), 128 + 15);
     assert_eq!(cluster.run(&["kv", "get", key]).code, 3);
 }
+
+#[test]
+fn a_lock_that_is_held_is_refused_without_a_wait() {
+    let cluster = Cluster::start();
+    let holder = Locker::start(&cluster, "holder");
+    holder.wait_held();
+    let said = cluster.run(&["lock", "l", "--wait", "0s", "--", "echo", "ran"]);
+    assert!(said.code != 0 && said.out.is_empty(), "{said:?}");
+}

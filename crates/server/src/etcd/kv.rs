@@ -341,9 +341,9 @@ impl Etcd {
 
     /// Counts a read against its user's rate limit.
     pub(super) fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
-        let user = (caller.user.as_ref()).map_or(caller.principal.as_str(), |it| &it.user);
-        let version = self.api.publisher.version();
-        (self.api.calls.admission.check_rate(&version.state, user)).map_err(errors::of_refusal)
+        let (version, user) = (self.api.publisher.version(), caller.sharer());
+        let admission = &self.api.calls.admission;
+        (admission.check_rate(&version.state, user.as_str())).map_err(errors::of_refusal)
     }
 
     /// Answers a transaction that only reads, without the log.

@@ -14,6 +14,12 @@ struct Answers {
     had_other_disk: bool,
 }
 
+impl Answers {
+    fn allow_sending(&self) -> bool {
+        self.awaited.is_empty() && !self.had_other_disk
+    }
+}
+
 /// Shared by the diallers to all peers.
 #[derive(Debug)]
 pub(crate) struct Probation(watch::Sender<Answers>);
@@ -29,12 +35,11 @@ impl Probation {
     }
 
     pub(super) fn is_over(&self) -> bool {
-        let answers = self.0.borrow();
-        answers.awaited.is_empty() && !answers.had_other_disk
+        self.0.borrow().allow_sending()
     }
 
-    /// A peer has answered, or cannot be reached.
-    pub(super) fn note(&self, peer: ReplicaId, had_other_disk: bool) {
+    /// A peer has answered, cannot be reached, or is no member any more.
+    pub(crate) fn note(&self, peer: ReplicaId, had_other_disk: bool) {
         self.0.send_modify(|answers| {
             if answers.awaited.remove(&peer) && had_other_disk {
                 answers.had_other_disk = true;
@@ -49,7 +54,7 @@ impl Probation {
     /// Waits until this server may send. If it had another disk, that is never.
     pub(super) async fn over(&self) {
         let mut answers = self.0.subscribe();
-        let over = answers.wait_for(|it| it.awaited.is_empty() && !it.had_other_disk);
+        let over = answers.wait_for(Answers::allow_sending);
         over.await.expect("self holds the sender");
     }
 }
