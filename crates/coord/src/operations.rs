@@ -8,6 +8,7 @@ pub(crate) mod actions;
 pub(crate) mod agents;
 mod budget;
 pub(crate) mod command;
+pub(crate) mod condition;
 mod explain;
 mod handover;
 mod level2;
@@ -242,6 +243,9 @@ pub(crate) struct OperationStore {
     /// From level 3 on: the agents, also those that are away.
     #[serde(skip)]
     known_agents: OrdMap<NodeName, KnownAgent>,
+    /// From level 3 on: the nodes with a known agent whose service must be heard before it counts.
+    #[serde(skip)]
+    doubts: OrdMap<NodeName, liveness::Doubt>,
     /// From level 3 on: cluster time and wall time of the last order or report.
     #[serde(skip)]
     clocks: (ClusterTime, WallTime),
@@ -408,11 +412,5 @@ impl State {
             node: None,
             what: what.into(),
         });
-        if self
-            .known_agents()
-            .any(|(node, _)| self.has_old_session(node))
-        {
-            self.reconsider_handovers();
-        }
     }
 }

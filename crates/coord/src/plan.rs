@@ -82,7 +82,10 @@ impl State {
     /// Whether the planners have anything to look at.
     #[must_use]
     pub fn needs_planning(&self) -> bool {
-        self.has_planners() && (self.shard_sets().next().is_some() || !self.operations.is_idle())
+        self.has_planners()
+            && (self.shard_sets().next().is_some()
+                || !self.operations.is_idle()
+                || self.sessions_in_doubt().next().is_some())
     }
 
     /// Runs the planners, which takes time in proportion to the shards and steps. An empty plan

@@ -57,6 +57,7 @@ pub mod sessions_never_expire_early;
 pub mod snapshots_equal_log;
 pub mod stalled_leaders_hand_over;
 pub mod state_digests_agree;
+pub mod step_history;
 pub mod steps_run_once;
 pub mod tenures_are_recorded;
 pub mod timing_adapts;
@@ -121,6 +122,8 @@ pub struct Checkers {
     pub changes: changes_hands_bounded::Changes,
     /// Guarantee 9, for eligibility.
     pub eligible: elected_may_lead::Eligible,
+    /// Which nodes the checkers of elections excuse.
+    pub history: step_history::StepHistory,
     /// The lifecycle, for preferences among contenders.
     pub best: best_contender_leads::Best,
     /// Guarantee 9, entry by entry.
@@ -227,6 +230,7 @@ impl Checkers {
         let state = self.full.state();
         self.endings.on_committed(&before, state);
         self.deletions.on_committed(&before, state);
+        let back = self.history.on_committed(&before, state);
         // A retry is answered from memory, and only `exactly_once` judges its outcome.
         let is_first = envelope.is_some_and(|envelope| self.once.note_request(envelope.request));
         let ordered = envelope
@@ -278,10 +282,11 @@ impl Checkers {
                 (Some(envelope), Some(outcome)) => self.names.on_committed(envelope, outcome),
                 _ => Ok(()),
             },
-            self.best.on_committed(entry, &before, state),
-            self.settled.on_committed(entry, &before, state),
+            self.best.on_committed(entry, &self.history, &before, state),
+            self.settled
+                .on_committed(entry, &self.history, &before, state),
             self.spread
-                .on_committed(entry, envelope, decided, &before, state),
+                .on_committed(entry, envelope, decided, &self.history, &before, state),
             self.group_keys.on_committed(entry, &before, state),
             self.sessions.on_committed(now, entry),
             self.tokens.on_committed(entry),
@@ -300,6 +305,7 @@ impl Checkers {
             key_space,
             answers,
         ];
+        self.history.forget(&back);
         verdicts
             .into_iter()
             .filter_map(Result::err)

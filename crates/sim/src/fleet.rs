@@ -34,7 +34,7 @@ const REST_MS: u64 = 60_000;
 const LEADERLESS_MS_MAX: u64 = 1_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 12] = [
+pub const EXPECTED: [&str; 14] = [
     "services stopped by steps",
     "services stopped beside a failed one",
     "services stopped by an undo",
@@ -46,6 +46,8 @@ pub const EXPECTED: [&str; 12] = [
     "sessions of crashing services",
     "followers that lag",
     "followers that fail before a handover",
+    "followers that fail without their agent",
+    "successors of drained hosts",
     "cancels during a handover",
 ];
 
@@ -144,7 +146,9 @@ impl World {
             self.now_ms += TICK_MS;
             self.tick_backbone();
             for at in 0..self.hosts.len() {
+                let before = self.state.clone();
                 self.tick_host(at)?;
+                self.check_successor(&before)?;
             }
             self.tick_operator()?;
             self.check_leader()?;

@@ -597,3 +597,23 @@ fn servers_that_start_from_empty_disks_do_not_give_a_node_the_session_of_another
     old.signal(Signal::CONT);
     wait_listed(&cluster, "old-node");
 }
+
+#[test]
+fn drain_that_leaves_a_group_without_a_leader_fails() {
+    let cluster = Cluster::start();
+    let slow =
+        "trap 'echo stopping >> $NOTES; until [ -e $NOTES.go ]; do sleep 0.05; done; exit 0' TERM
+        echo leads g 1 1 $$ >> $NOTES; while :; do sleep 0.05; done";
+    let first = Contender::start(&cluster, "n1", &[], "g", slow);
+    first.wait_leads();
+    let mut second = Contender::start(&cluster, "n2", &[], "g", NOTING);
+    let contenders = || cluster.run(&["why", "g"]).ok();
+    eventually("n2 contends", || contenders().contains("n2").then_some(()));
+    let mut drain = cluster.quorate(&["node", "drain", "n1", "--yes"]);
+    let drain = std::thread::spawn(move || run(&mut drain));
+    eventually("n1 stops", || (notes(&first.notes).len() > 1).then_some(()));
+    second.process.signal(Signal::TERM);
+    second.process.wait();
+    std::fs::write(first.notes.with_extension("notes.go"), "").unwrap();
+    drain.join().unwrap().fails(1, "`g` has no leader");
+}

@@ -11,6 +11,7 @@ use quorate_types::{ClusterTime, GroupName, NodeAdmission, NodeName, SessionId, 
 use serde::{Deserialize, Serialize};
 
 use crate::groups::group::{Contender, Criterion, Group};
+use crate::operations::condition::Condition;
 use crate::sessions::Node;
 use crate::state::State;
 
@@ -83,9 +84,8 @@ pub(crate) struct Bid {
     ordered: bool,
     /// Elected only if nobody else is eligible.
     pub(crate) last: bool,
-    /// Its health command fails, a step may have killed it, or it keeps crashing. It leads only if
-    /// nobody else can.
-    pub(crate) is_ailing: bool,
+    /// Counts before all criteria but an order.
+    pub(crate) condition: Condition,
 }
 
 impl Bid {
@@ -257,16 +257,17 @@ impl State {
             .then(|| self.bid_of(group, session, contender, node, false, last))
     }
 
-    /// Returns `usual` if it is healthy. Otherwise prefers a contender that is excluded only by an
-    /// operation's step: a healthy one, or any if `usual` is `None`. `is_fresh` says whether a
-    /// contender has the newest data.
+    /// Returns `usual` if it is well. Otherwise prefers a contender that only a step excludes, if
+    /// its condition is better or it was the last leader. `is_fresh` says whether a contender has
+    /// the newest data.
     pub(super) fn or_last_resort(
         &self,
         group: &Group,
         usual: Option<(Bid, Criterion)>,
         is_fresh: impl Fn(SessionId) -> bool,
     ) -> Option<(Bid, Criterion)> {
-        if usual.as_ref().is_some_and(|(bid, _)| !bid.is_ailing) {
+        let condition = usual.as_ref().map(|(bid, _)| bid.condition);
+        if condition == Some(Condition::Well) {
             return usual;
         }
         let fresh = group.contenders.iter().filter(|(it, _)| is_fresh(**it));
@@ -278,8 +279,10 @@ impl State {
             let may = has_room && !contender.withdrawing && self.is_last_resort(node, group);
             may.then(|| self.bid_for_its_data(group, *session))?
         });
-        let last_resort = best(bids.collect(), &group.key.name);
-        (last_resort.filter(|(bid, _)| usual.is_none() || !bid.is_ailing)).or(usual)
+        let better = bids.filter(|bid| {
+            Some(bid.condition) > condition || group.holder_last.as_ref() == Some(&bid.node)
+        });
+        best(better.collect(), &group.key.name).or(usual)
     }
 
     fn bid_of(
@@ -301,10 +304,13 @@ impl State {
             hash: OnceCell::new(),
             ordered,
             last,
-            is_ailing: !ordered
-                && (self.fails_health(&node.spec.name)
-                    || self.may_be_dead(&node.spec.name)
-                    || self.is_unsteady(&node.spec.name) && self.has_replica_set(group.id)),
+            condition: match &node.spec.name {
+                _ if ordered => Condition::Well,
+                name if self.is_unsteady(name) && self.has_replica_set(group.id) => {
+                    Condition::Failing
+                }
+                name => self.condition_of(name),
+            },
         }
     }
 
@@ -365,9 +371,8 @@ pub(super) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<(Bid, Criter
     if bids.iter().any(|bid| !bid.last) {
         bids.retain(|bid| !bid.last);
     }
-    if bids.iter().any(|bid| !bid.is_ailing) {
-        bids.retain(|bid| !bid.is_ailing);
-    }
+    let condition = bids.iter().map(|bid| bid.condition).max()?;
+    bids.retain(|bid| bid.condition == condition);
     let (winner, _) = bids.iter().enumerate().reduce(|a, b| {
         if b.1.compare(a.1, group).0.is_gt() {
             b

@@ -4,9 +4,10 @@ use quorate_types::{Cause, DirectiveKind, GroupSpec, NodeAdmission, NodeName, Ph
 
 use crate::context::Context;
 use crate::groups::GroupId;
-use crate::groups::elect::Bid;
+use crate::groups::elect::{Bid, best};
 use crate::groups::group::{Criterion, Group, Pending, PendingKind, Successor};
 use crate::groups::rare::RareMap;
+use crate::operations::condition::Condition;
 use crate::state::State;
 
 /// Which pending changes of leader survive a handover that was called off.
@@ -53,13 +54,13 @@ impl State {
             return self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
         }
         let kind = pending.kind;
-        match self.choose(group, group.is_prepared_for(), group.holder()) {
-            Some((bid, _)) if self.would_worsen(group, &bid) => {
-                self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
-            }
-            Some((bid, _)) => self.start_drain(cx, id, Some(&bid), kind),
+        match self.choose_successor(group) {
+            Some(bid) => self.start_drain(cx, id, Some(&bid), kind),
             // A holder that withdrew stops even without a successor; others keep leading.
             None if group.holder_withdraws() => self.start_drain(cx, id, None, kind),
+            None if self.hands_over_for_step(group) => {
+                self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
+            }
             None => {
                 let wake = self.cooldown_end(group);
                 self.set_wake(id, wake);
@@ -67,21 +68,26 @@ impl State {
         }
     }
 
-    /// Whether a step would have a healthy leader hand over to a successor that ails.
-    fn would_worsen(&self, group: &Group, successor: &Bid) -> bool {
+    fn hands_over_for_step(&self, group: &Group) -> bool {
         let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
-        let is_for_step = |it| self.is_drained_by_step(it) || self.is_barred(it, &group.key.name);
-        successor.is_ailing
-            && self.has_planners()
-            && !group.holder_withdraws()
-            && leader.is_some_and(|it| is_for_step(it) && !self.fails_health(it))
+        let is_closed = |it| self.is_drained_by_step(it) || self.is_barred(it, &group.key.name);
+        self.has_planners() && !group.holder_withdraws() && leader.is_some_and(is_closed)
+    }
+
+    /// The best contender to which the holder may hand over.
+    fn choose_successor(&self, group: &Group) -> Option<Bid> {
+        let mut bids = self.bids(group, group.is_prepared_for(), group.holder());
+        if self.hands_over_for_step(group) {
+            bids.retain(|bid| bid.is_ordered() || self.can_stand_in(&bid.node));
+        }
+        best(bids, &group.key.name).map(|(bid, _)| bid)
     }
 
     /// Whether a step's handover waits for a healthy successor.
     #[must_use]
     pub fn awaits_healthy_successor(&self, group: &Group) -> bool {
-        let next = self.choose(group, group.is_prepared_for(), group.holder());
-        next.is_some_and(|(bid, _)| self.would_worsen(group, &bid))
+        self.choose_successor(group).is_none()
+            && (self.choose(group, group.is_prepared_for(), group.holder())).is_some()
     }
 
     /// The best contender whose priority is above the holder's, if it can take over.
@@ -92,14 +98,10 @@ impl State {
         {
             return None;
         }
-        let bids = self.bids(group, group.is_prepared_for(), Some(holder));
-        let is_well = |node| !self.fails_health(node) && !self.may_be_dead(node);
-        let bids: Vec<_> = (bids
-            .iter()
-            .filter(|bid| bid.priority > priority && is_well(&bid.node)))
-        .cloned()
-        .collect();
-        crate::groups::elect::best(bids, &group.key.name).map(|(bid, _)| bid)
+        let mut bids = self.bids(group, group.is_prepared_for(), Some(holder));
+        let is_well = |node: &_| self.condition_of(node) == Condition::Well;
+        bids.retain(|bid| bid.priority > priority && is_well(&bid.node));
+        best(bids, &group.key.name).map(|(bid, _)| bid)
     }
 
     fn settle_outranked(&mut self, id: GroupId) {
@@ -182,9 +184,8 @@ impl State {
         if before.is_some_and(can) {
             return;
         }
-        let next = self.choose(group, group.is_prepared_for(), group.holder());
-        match next.filter(|(bid, _)| !self.would_worsen(group, bid)) {
-            Some((bid, _)) => {
+        match self.choose_successor(group) {
+            Some(bid) => {
                 self.replace_successor(
                     cx,
                     id,
@@ -328,18 +329,25 @@ impl State {
         let Ok(bid) = self.bid(group, heir.session, contender, prepares) else {
             return false;
         };
+        // The successor has failed while the holder stopped for a step. The holder returns: unlike
+        // the others, it has all data.
+        let held_last = |it| {
+            self.session(it)
+                .is_some_and(|it| it.node == group.holder_last)
+        };
+        let has_failed = !bid.is_ordered() && !self.can_stand_in(&bid.node);
+        let back = has_failed.then(|| self.or_last_resort(group, None, held_last));
+        let (bid, criterion, prepares) = match back.flatten() {
+            None => (bid, Criterion::Succession, prepares),
+            Some(_) if self.is_polled(group) => return false,
+            Some((back, criterion)) => (back, criterion, group.spec.readiness),
+        };
         let to = if prepares {
             Phase::Preparing
         } else {
             Phase::Active
         };
-        self.grant(
-            cx,
-            id,
-            to,
-            Some((&bid, Criterion::Succession)),
-            RareMap::new(),
-        );
+        self.grant(cx, id, to, Some((&bid, criterion)), RareMap::new());
         true
     }
 }

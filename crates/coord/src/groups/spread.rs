@@ -14,6 +14,7 @@ use crate::groups::GroupId;
 use crate::groups::elect::Bid;
 use crate::groups::group::{Group, PendingKind};
 use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::operations::condition::Condition;
 use crate::sessions::Node;
 use crate::state::State;
 
@@ -342,7 +343,9 @@ impl State {
         let mut bids = self.bids(group, group.is_prepared_for(), Some(holder.session));
         bids.retain(|bid| {
             let receiver = expected(self.node(&bid.node).expect("a bidder's node is filed"));
-            !bid.is_ailing && bid.is_ranked_at_least(&holder) && evens_out(donor, receiver, moved)
+            bid.condition == Condition::Well
+                && bid.is_ranked_at_least(&holder)
+                && evens_out(donor, receiver, moved)
         });
         match crate::groups::elect::best(bids, &group.key.name) {
             None => Movable::No,

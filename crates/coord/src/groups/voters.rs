@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::group::Group;
 use super::{GroupId, GroupStore};
 use crate::context::Context;
+use crate::operations::condition::Condition;
 use crate::state::State;
 
 /// A node that left this long before a tenure ended is no longer waited for.
@@ -122,8 +123,9 @@ impl State {
         }
         // The leader's own state does not count: if it is down, the group has no leader to lose.
         let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
-        let answers =
-            |it: &NodeName| Some(it) == leader || !self.fails_health(it) && !self.is_taken(it);
+        let answers = |it: &NodeName| {
+            Some(it) == leader || self.condition_of(it) == Condition::Well && !self.is_taken(it)
+        };
         let needed = match group.spec.policy {
             ElectionPolicy::Freshest {
                 answers_min: Some(needed),

@@ -46,7 +46,7 @@ pub enum OperationActionKind {
     /// Ends the operation, whose steps are all over.
     End,
     /// A service's process was alive at this time, as its session's keep-alives show. Like a
-    /// session's expiry, only the leader can know this. It holds for all operations.
+    /// session's expiry, only the leader can know this. It needs no operation.
     Heard(SessionId, ClusterTime),
     /// Pauses the operation, whose first steps are done.
     PauseAfterCanary,
@@ -130,6 +130,12 @@ impl State {
         action: &OperationAction,
     ) -> bool {
         use OperationActionKind as Kind;
+        if let Kind::Heard(session, at) = action.kind {
+            // No progress: a service that keeps crashing must not renew a deadline.
+            let is_taken = self.note_heard(cx, session, at);
+            cx.changed |= is_taken;
+            return is_taken;
+        }
         let number = action.operation;
         let operation = self.operations.operations.get(&number);
         let Some(operation) = operation.filter(|it| !it.is_over && it.undoes == action.undoes)
@@ -154,12 +160,6 @@ impl State {
             Kind::Order(at) => {
                 is(at, StepPhase::Clearing) && self.order_step(cx, number, at as usize)
             }
-            Kind::Heard(session, at) => {
-                // No progress: a service that keeps crashing must not renew the deadline.
-                let is_taken = self.note_heard(cx, session, at);
-                cx.changed |= is_taken;
-                return is_taken;
-            }
             Kind::Finish(at) => {
                 is(at, StepPhase::Returning) && self.finish_step(cx, number, at as usize)
             }
@@ -170,7 +170,7 @@ impl State {
                 self.end_operation(cx, number);
                 true
             }
-            Kind::End => false,
+            Kind::End | Kind::Heard(..) => false,
         };
         let is_put_off = matches!(action.kind, Kind::Begin(at) | Kind::Order(at)
             if is_taken && self.operations.operations[&number].steps[at as usize].record.was_put_off);
@@ -380,6 +380,16 @@ impl State {
         operation.progress.stopping.insert(node, until);
     }
 
+    /// Call it before an operator takes a step's order away, if it has one. What the command has
+    /// begun may yet take the node down.
+    pub(super) fn note_order_withdrawn(&mut self, number: OperationNumber, at: usize) {
+        let phase = self.operations.operations[&number].steps[at].phase;
+        if let StepPhase::Ordered { session, .. } = phase {
+            // An agent that is cut off stops the command within a TTL.
+            self.note_stopping(number, at, self.session(session).map_or(0, |it| it.ttl_ms));
+        }
+    }
+
     /// Ends a step, and its claim to its node.
     pub(super) fn close_step(
         &mut self,
@@ -388,24 +398,7 @@ impl State {
         at: usize,
         phase: StepPhase,
     ) {
-        let operation = &self.operations.operations[&number];
-        let (step, record) = (&operation.steps[at], &operation.steps[at].record);
-        // An abort has taken its order away, and no undo has waited for the command's end yet.
-        let is_aborted = operation.undoes
-            && record.is_unsettled
-            && !record.had_failed
-            && record.first_token == FencingToken::ZERO;
-        let agent = match step.phase {
-            StepPhase::Ordered { session, .. } => Some(session),
-            _ if is_aborted => {
-                (step.node.as_ref()).and_then(|it| Some(self.operations.agents.get(it)?.session))
-            }
-            _ => None,
-        };
-        if let Some(agent) = agent {
-            // An agent that is cut off stops the command within a TTL.
-            self.note_stopping(number, at, self.session(agent).map_or(0, |it| it.ttl_ms));
-        }
+        self.note_order_withdrawn(number, at);
         let mut step = self.step_mut(number, at);
         let was_taken = step.record.is_unsettled;
         (step.phase, step.record.is_unsettled) = (phase, false);

@@ -8,7 +8,7 @@ use quorate_types::{ClusterTime, NodeHealth, NodeName, Principal, SessionId, Ses
 use serde::{Deserialize, Serialize};
 
 use super::WORDS_MAX;
-use super::liveness::Doubt;
+use super::condition::Condition;
 use super::reports::head;
 use crate::access::owners::Name;
 use crate::command::validate;
@@ -44,7 +44,6 @@ pub struct KnownAgent {
     offer_seq: u64,
     /// A session of its node has ended, so the node is down while it has none.
     pub(super) expects_session: bool,
-    pub(super) doubt: Option<Doubt>,
     left_at: Option<ClusterTime>,
 }
 
@@ -86,12 +85,6 @@ impl State {
     /// Whether a node has an agent, or had one that is still remembered.
     pub(crate) fn knows_agent(&self, node: &NodeName) -> bool {
         self.operations.known_agents.contains_key(node)
-    }
-
-    /// Whether the last result of a node's health command is a failure.
-    pub(crate) fn fails_health(&self, node: &NodeName) -> bool {
-        let known = self.operations.known_agents.get(node);
-        known.is_some_and(|it| matches!(it.health, NodeHealth::Failing(_)))
     }
 
     pub(super) fn session_of(&self, node: &NodeName) -> Option<SessionId> {
@@ -140,7 +133,9 @@ impl State {
         if before != Some(&agent)
             || known.is_some_and(|it| it.health != health || it.offer_seq != seq)
         {
-            if self.fails_health(node) && !matches!(health, NodeHealth::Failing(_)) {
+            if self.condition_of(node) < Condition::Well
+                && !matches!(health, NodeHealth::Failing(_))
+            {
                 self.reconsider_node(cx, node);
             }
             // A session works on one node.
@@ -164,13 +159,15 @@ impl State {
         if !self.has_planners() {
             return;
         }
-        let all = &mut Arc::make_mut(&mut self.operations).known_agents;
+        let store = Arc::make_mut(&mut self.operations);
+        let all = &mut store.known_agents;
         if all.len() >= KNOWN_AGENTS_MAX && !all.contains_key(node) {
             let away = all
                 .iter()
                 .filter_map(|(node, it)| Some((it.left_at?, node)));
             if let Some(first) = away.min().map(|(_, node)| node.clone()) {
                 all.remove(&first);
+                store.doubts.remove(&first);
             }
         }
         let known = KnownAgent {
@@ -179,7 +176,6 @@ impl State {
             health,
             offer_seq,
             expects_session: all.get(node).is_some_and(|it| it.expects_session),
-            doubt: all.get(node).and_then(|it| it.doubt),
             left_at: None,
         };
         all.insert(node.clone(), known);
@@ -224,17 +220,20 @@ impl State {
         if !self.knows_agent(node) {
             return Err(Rejection::UnknownNode { node: node.clone() });
         }
-        if self.fails_health(node) {
+        if self.condition_of(node) < Condition::Well {
             self.reconsider_node(cx, node);
         }
         // Keep the doubt during a step, or a killed process's session would count as back.
         let is_taken = self.is_taken(node);
         let store = Arc::make_mut(&mut self.operations);
-        if store.agents.contains_key(node) {
-            let known = &mut store.known_agents[node];
-            (known.expects_session, known.doubt) = (false, known.doubt.filter(|_| is_taken));
+        let is_present = store.agents.contains_key(node);
+        if is_present {
+            store.known_agents[node].expects_session = false;
         } else {
             store.known_agents.remove(node);
+        }
+        if !(is_present && is_taken) {
+            store.doubts.remove(node);
         }
         self.touch_operations(cx);
         Self::done()

@@ -5,8 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{
-    Cause, GroupName, NodeHealth, NodeName, OperationNumber, OperationStep, Phase, StepCondition,
-    StepPlace,
+    Cause, GroupName, NodeName, OperationNumber, OperationStep, Phase, StepCondition, StepPlace,
 };
 
 use super::agents::Outage;
@@ -339,7 +338,7 @@ fn strands<'a>(
     disrupted: &BTreeSet<&NodeName>,
 ) -> Option<Obstacle<'a>> {
     let session = state.session_of(node);
-    let is_up = |name: &NodeName| !disrupted.contains(name) && !state.fails_health(name);
+    let is_up = |name: &NodeName| !disrupted.contains(name) && state.can_stand_in(name);
     // A member that is down may have the only other copy of a write, and a step may wipe it.
     let mut groups = (session.into_iter())
         .flat_map(|it| state.groups_contended(it))
@@ -362,7 +361,6 @@ fn strands<'a>(
                 && state.admit(group, **id, it).is_ok_and(|other| {
                     let name = &other.spec.name;
                     is_up(name)
-                        && state.unheard_session(name).is_none()
                         && !state.is_outsider(group.id, name)
                         && !state.is_flapping_in(group.id, name)
                 })
@@ -415,7 +413,8 @@ impl State {
     /// Whether a step's command was ordered, and its node has not been seen back since.
     fn keeps_node(&self, step: &Step) -> bool {
         let has_failed = step.phase == StepPhase::Failed || step.record.had_failed;
-        let has_recovered = |node| has_failed && self.passes_health(node);
+        let has_recovered =
+            |node| has_failed && !step.record.is_in_doubt && self.passes_health(node);
         step.record.is_unsettled && step.node.as_ref().is_some_and(|it| !has_recovered(it))
     }
 
@@ -431,10 +430,6 @@ impl State {
             .get(node)?
             .labels
             .get(SERVICE_LABEL)
-    }
-
-    pub(super) fn passes_health(&self, node: &NodeName) -> bool {
-        (self.operations.known_agents.get(node)).is_some_and(|it| it.health == NodeHealth::Passing)
     }
 
     /// All nodes of the services that an operation's nodes belong to.

@@ -43,7 +43,7 @@ impl State {
                 Some(match budget.admit(planned) {
                     Err(it) if step.node.as_ref().is_some_and(is_done) => explain_obstacle(it, budget),
                     Err(it @ Obstacle::PollWouldBlock(_)) => explain_obstacle(it, budget),
-                    _ => "its node hands over what it leads".into(),
+                    _ => self.explain_handover(step),
                 })
             }
             StepPhase::Returning => Some(self.explain_return(step)),
@@ -61,6 +61,18 @@ impl State {
             _ => None,
         });
         waits.collect()
+    }
+
+    fn explain_handover(&self, step: &Step) -> String {
+        let session = step.node.as_ref().and_then(|it| self.session_of(it));
+        let mut held = session.into_iter().flat_map(|it| self.groups_held(it));
+        match held.find(|it| self.awaits_healthy_successor(it)) {
+            Some(group) => format!(
+                "no other node of {:?} is known to be healthy",
+                group.key.name.as_str()
+            ),
+            None => "its node hands over what it leads".into(),
+        }
     }
 
     fn explain_return(&self, step: &Step) -> String {

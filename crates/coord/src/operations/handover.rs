@@ -7,8 +7,7 @@ use quorate_types::{
     GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
 };
 
-use super::budget::may_restart;
-use super::{Operation, StepPhase};
+use super::{Operation, Step, StepPhase};
 use crate::context::Context;
 use crate::groups::group::Group;
 use crate::sessions::Node;
@@ -99,34 +98,37 @@ impl State {
             && node.is_some_and(|it| it.admission != NodeAdmission::Draining)
     }
 
-    /// Whether only a step keeps a node drained, and no operator.
-    pub(crate) fn is_drained_by_step(&self, node: &NodeName) -> bool {
-        let mut steps = (self.running_operations()).flat_map(|(_, it)| it.steps.drained());
-        steps.any(|(_, it)| it.node.as_ref() == Some(node) && it.has_closed_node())
+    /// The steps that keep a node drained. There are none once an operator has decided about it.
+    fn steps_draining(&self, node: &NodeName) -> impl Iterator<Item = &Step> {
+        let steps = (self.running_operations()).flat_map(|(_, it)| it.steps.drained());
+        (steps.map(|(_, step)| step)).filter(move |it| it.node.as_ref() == Some(node))
     }
 
-    /// Whether a node that only steps close to a group may lead it if nobody else can. A compaction
-    /// is stopped for that.
+    /// Whether a step keeps a node drained.
+    #[must_use]
+    pub fn is_drained_by_step(&self, node: &NodeName) -> bool {
+        self.steps_draining(node).next().is_some()
+    }
+
+    /// Whether a node that steps close to a group may lead it if no other is well. A compaction is
+    /// stopped for that.
     pub(crate) fn is_last_resort(&self, node: &Node, group: &Group) -> bool {
         let name = &node.spec.name;
+        // A cordoned node keeps what it leads, and gets nothing else.
+        let would_lead =
+            |step: &Step| step.has_closed_node() || group.holder_last.as_ref() == Some(name);
         // A command may have wiped the node. Only a poll or its health can show that it has data.
         let may_have_data =
             || self.is_polled(group) || self.passes_health(name) || !self.is_taken(name);
         match node.admission {
-            _ if !self.has_planners() || self.may_be_dead(name) => false,
+            _ if !self.has_planners() || self.has_old_session(name) => false,
             NodeAdmission::Open => self.is_barred(name, &group.key.name),
-            _ => self.is_drained_by_step(name) && !self.runs_restart(name) && may_have_data(),
+            _ => {
+                self.steps_draining(name).any(would_lead)
+                    && !self.is_restarting(name)
+                    && may_have_data()
+            }
         }
-    }
-
-    fn runs_restart(&self, node: &NodeName) -> bool {
-        self.running_operations().any(|(_, operation)| {
-            operation.steps.under_way().any(|(at, step)| {
-                step.node.as_ref() == Some(node)
-                    && matches!(step.phase, StepPhase::Ordered { .. })
-                    && may_restart(operation.planned_at(at))
-            })
-        })
     }
 
     /// Ends the drain of a step's node, if the step began it.

@@ -24,7 +24,7 @@ pub(super) struct Doubt {
 
 impl State {
     fn doubt_of(&self, node: &NodeName) -> Option<Doubt> {
-        self.operations.known_agents.get(node)?.doubt
+        self.operations.doubts.get(node).copied()
     }
 
     /// Doubts a node's sessions until one is heard after `since`.
@@ -33,8 +33,8 @@ impl State {
         let old_session = (self.session_of(node)).filter(|it| self.session(*it).is_some());
         let since = self.doubt_of(node).map_or(since, |it| it.since.max(since));
         if self.knows_agent(node) {
-            let known = &mut Arc::make_mut(&mut self.operations).known_agents[node];
-            known.doubt = Some(Doubt { since, old_session });
+            let doubts = &mut Arc::make_mut(&mut self.operations).doubts;
+            doubts.insert(node.clone(), Doubt { since, old_session });
         }
     }
 
@@ -47,17 +47,11 @@ impl State {
         self.doubt_sessions(node, self.cluster_time.plus_ms(wait_ms));
     }
 
-    /// Whether a node has the session that it had when a step was reported, not heard since.
+    /// Whether a node has the session that it had when a step was reported, not heard since. The
+    /// step's command may have killed that process.
     pub(super) fn has_old_session(&self, node: &NodeName) -> bool {
         let old = self.doubt_of(node).and_then(|it| it.old_session);
         old.is_some() && old == self.session_of(node)
-    }
-
-    /// Whether a step's command may have killed the process that has a node's session. False while
-    /// no operation runs, since nobody then looks for its keep-alives.
-    #[must_use]
-    pub fn may_be_dead(&self, node: &NodeName) -> bool {
-        self.has_old_session(node) && !self.operations.is_idle()
     }
 
     /// A node's session if it needs keep-alives to count, and after which time.
@@ -65,15 +59,14 @@ impl State {
         Some((self.session_of(node)?, self.doubt_of(node)?.since))
     }
 
-    /// Whether operations wait for keep-alives of a node's service. Only their planner looks for
-    /// those, so this is false while none runs.
+    /// Whether a node's service has a session that counts only after more keep-alives.
     #[must_use]
     pub fn is_unheard(&self, node: &NodeName) -> bool {
-        self.unheard_session(node).is_some() && !self.operations.is_idle()
+        self.unheard_session(node).is_some()
     }
 
     pub(super) fn unheard_sessions(&self) -> impl Iterator<Item = (SessionId, ClusterTime)> {
-        (self.known_agents()).filter_map(|(node, _)| self.unheard_session(node))
+        (self.operations.doubts.keys()).filter_map(|node| self.unheard_session(node))
     }
 
     /// The sessions whose keep-alives the planner needs to know of: [`crate::PlanInput::heard`].
@@ -98,7 +91,7 @@ impl State {
         };
         let is_over = self.doubt_of(&node).is_some_and(|it| it.since <= at);
         if is_over {
-            Arc::make_mut(&mut self.operations).known_agents[&node].doubt = None;
+            Arc::make_mut(&mut self.operations).doubts.remove(&node);
             self.reconsider_node(cx, &node);
         }
         is_over

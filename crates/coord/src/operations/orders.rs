@@ -309,6 +309,7 @@ impl State {
                 self.close_step(cx, number, at, StepPhase::Skipped);
                 continue;
             }
+            self.note_order_withdrawn(number, at);
             // It may have taken effect, also if it was skipped. If it was running, its node stays
             // unsettled.
             let mut step = self.step_mut(number, at);

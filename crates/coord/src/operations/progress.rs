@@ -11,6 +11,7 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use super::agents::KnownAgent;
+use super::liveness::Doubt;
 use super::{OperationStore, StepPhase};
 use crate::command::Envelope;
 use crate::context::Context;
@@ -37,6 +38,8 @@ pub struct StepRecord {
     pub(super) is_unsettled: bool,
     /// It has failed for good since its last order, and an operator has it tried again or undone.
     pub(super) had_failed: bool,
+    /// Its last attempt may yet take effect, so a passing health command shows nothing.
+    pub(super) is_in_doubt: bool,
     pub(super) reported_at: ClusterTime,
     /// Its node was cordoned before the step drained it.
     pub(super) was_cordoned: bool,
@@ -73,6 +76,7 @@ pub struct OperationProgress {
 pub(crate) struct Level3Part {
     operations: Vec<(OperationProgress, Vec<StepRecord>)>,
     known_agents: Vec<(NodeName, KnownAgent)>,
+    doubts: Vec<(NodeName, Doubt)>,
     clocks: (ClusterTime, WallTime),
     barred: Vec<(NodeName, GroupName)>,
 }
@@ -86,6 +90,7 @@ impl OperationStore {
         Level3Part {
             operations: operations.collect(),
             known_agents: self.known_agents.clone().into_iter().collect(),
+            doubts: self.doubts.clone().into_iter().collect(),
             clocks: self.clocks,
             barred: self.barred.clone().into_iter().collect(),
         }
@@ -107,6 +112,7 @@ impl OperationStore {
             }
         }
         self.known_agents = part.known_agents.into_iter().collect();
+        self.doubts = part.doubts.into_iter().collect();
         self.clocks = part.clocks;
         self.barred = part.barred.into_iter().collect();
         Ok(())

@@ -178,6 +178,7 @@ impl State {
             (record.stdout, record.stderr) = (kept(&report.stdout), kept(&report.stderr));
             (record.ended, record.reported_at, record.interruptions) = (wall, now, 0);
             record.revocations = 0;
+            record.is_in_doubt = matches!(report.outcome, StepOutcome::NeedsOperator(_));
         }
         let (node, phase) = (step.node.clone(), step.phase);
         drop(step);
@@ -233,6 +234,7 @@ impl State {
                 step.record.interruptions += 1;
             }
             step.record.revocations += 1;
+            step.record.is_in_doubt = true;
             let has_failed = step.record.revocations >= INTERRUPTIONS_MAX;
             step.phase = if has_failed {
                 StepPhase::Failed

@@ -38,19 +38,34 @@ impl State {
         if let Some(until) = stopping.filter(|it| **it > self.cluster_time).min() {
             draft.wake_by(*until);
         }
-        for (place, (number, operation)) in self.running_operations().enumerate() {
+        self.note_keep_alives(&mut draft, input);
+        for (number, operation) in self.running_operations() {
             let mut scheduler = Scheduler {
                 draft: &mut draft,
                 input,
                 number,
                 undoes: operation.undoes,
             };
-            if place == 0 {
-                scheduler.note_keep_alives(self);
-            }
             scheduler.run(operation);
         }
         draft
+    }
+
+    fn note_keep_alives(&self, draft: &mut Draft<OperationAction>, input: &PlanInput) {
+        for (id, since) in self.unheard_sessions() {
+            // A keep-alive that the process sent before it died may still be on its way.
+            let in_flight_ms = self.session(id).map_or(0, |it| (it.ttl_ms / 10).min(1_000));
+            let since = since.plus_ms(in_flight_ms);
+            let Some(at) = input.heard.get(&id).filter(|at| **at >= since) else {
+                draft.wake_by(since.max(self.cluster_time.plus_ms(LISTEN_MS)));
+                continue;
+            };
+            draft.propose(OperationAction {
+                operation: OperationNumber::default(),
+                undoes: false,
+                kind: Kind::Heard(id, ClusterTime(at.0 - in_flight_ms)),
+            });
+        }
     }
 
     /// What holds a waiting step back. Pacing never holds a node that may be down, and neither the
@@ -136,20 +151,6 @@ impl Scheduler<'_> {
                 .is_some_and(|at| self.propose(Kind::Begin(at as u32)))
             {
                 return self.await_progress(search.due);
-            }
-        }
-    }
-
-    fn note_keep_alives(&mut self, state: &State) {
-        for (id, since) in state.unheard_sessions() {
-            // A keep-alive that the process sent before it died may still be on its way.
-            let in_flight_ms = state
-                .session(id)
-                .map_or(0, |it| (it.ttl_ms / 10).min(1_000));
-            let since = since.plus_ms(in_flight_ms);
-            match self.input.heard.get(&id).filter(|at| **at >= since) {
-                Some(at) => drop(self.propose(Kind::Heard(id, ClusterTime(at.0 - in_flight_ms)))),
-                None => (self.draft).wake_by(since.max(state.cluster_time.plus_ms(LISTEN_MS))),
             }
         }
     }

@@ -316,6 +316,8 @@ fn an_aborted_operation_undoes_what_was_done_in_reverse_order() {
         assert!(found.1.undoes);
         undone.push(found.1.step);
         store.report(&found, StepResult::Done).unwrap();
+        // The node of the stopped command counts for a while.
+        store.world.advance(60_000);
     }
     assert_eq!(undone, [2, 1, 0]);
     assert!(store.report(&under_way, StepResult::Done).is_err());

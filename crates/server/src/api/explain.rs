@@ -90,13 +90,21 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
             "if the missing data does not return, `quorate accept-loss {name}` shows the way out"
         )
     });
+    let way_out = way_out.or_else(|| {
+        let mut nodes = (group.contenders.keys()).filter_map(|it| state.session(*it)?.node.as_ref());
+        let node = nodes.find(|it| found.phase == Phase::Vacant && state.is_drained_by_step(it))?;
+        Some(format!(
+            "a step keeps `{node}` drained; if it runs and has its data, `quorate node uncordon {node}` lets it lead"
+        ))
+    });
     let cause =
         if found.phase != Phase::Active || found.pending.is_none() || group.holder_withdraws() {
             None
         } else if state.poll_would_wait(group) {
             Some("a node that must answer the poll is away, unhealthy or in a step")
         } else {
-            (state.awaits_healthy_successor(group)).then_some("no other open node is healthy")
+            (state.awaits_healthy_successor(group))
+                .then_some("no other open node is known to be healthy")
         };
     let held = cause.map(|cause| {
         format!(

@@ -13,6 +13,7 @@ use quorate_coord::{Criterion, Event, Group, Node, State, TenureOf};
 use quorate_replica::AppliedEntry;
 use quorate_types::{Cause, GroupKey, NodeAdmission, NodeName, Phase, SessionId};
 
+use super::step_history::StepHistory;
 use super::{Verdict, Violation};
 
 /// Counts of what was checked.
@@ -31,9 +32,17 @@ pub(crate) fn surely_eligible<'a>(
     session: SessionId,
 ) -> Option<&'a Node> {
     let is_unlimited = |node: &&Node| node.spec.max_tenures == 0 && node.spec.max_preparing == 0;
-    // A session that a step may have killed goes last, until it is heard.
-    let is_heard = |node: &&Node| !state.may_be_dead(&node.spec.name);
-    (eligible(state, group, session).filter(is_unlimited)).filter(is_heard)
+    eligible(state, group, session).filter(is_unlimited)
+}
+
+/// Like [`surely_eligible`], but not a session that a step may have killed, which goes last.
+pub(super) fn surely_electable<'a>(
+    state: &'a State,
+    history: &StepHistory,
+    group: &Group,
+    session: SessionId,
+) -> Option<&'a Node> {
+    surely_eligible(state, group, session).filter(|node| !history.may_have_killed(node))
 }
 
 /// The node of a contender that may lead the group if its limits allow.
@@ -63,7 +72,13 @@ impl Best {
     ///
     /// # Errors
     /// If a better contender was not elected.
-    pub fn on_committed(&mut self, entry: &AppliedEntry, before: &State, after: &State) -> Verdict {
+    pub fn on_committed(
+        &mut self,
+        entry: &AppliedEntry,
+        history: &StepHistory,
+        before: &State,
+        after: &State,
+    ) -> Verdict {
         let changed: BTreeSet<_> = entry.events.iter().filter_map(changed_group).collect();
         let is_alone = changed.len() == 1;
         for event in &entry.events {
@@ -75,7 +90,7 @@ impl Best {
                 tenure,
             } = event
             {
-                self.on_elected(entry, group, tenure, before, after, is_alone)?;
+                self.on_elected(entry, group, tenure, history, (before, after), is_alone)?;
             }
         }
         Ok(())
@@ -86,8 +101,8 @@ impl Best {
         entry: &AppliedEntry,
         key: &GroupKey,
         tenure: &TenureOf,
-        before: &State,
-        after: &State,
+        history: &StepHistory,
+        (before, after): (&State, &State),
         is_alone: bool,
     ) -> Verdict {
         let Some(group) = after.group(&key.name).filter(|group| group.key == *key) else {
@@ -110,14 +125,20 @@ impl Best {
             // An order in the same entry does not show in `before`.
             return Ok(());
         }
+        let heir =
+            earlier.and_then(|group| after.node(&group.tenure.as_ref()?.successor.as_ref()?.node));
+        let has_returned = group.holder_last.as_ref() == Some(winner);
+        if has_returned && heir.is_some_and(|it| history.may_be_down(after, it)) {
+            return Ok(());
+        }
         let left = left_by(entry, earlier, key);
         let holder = held.holder.expect("an elected tenure has a holder");
         for session in group.contenders.keys().filter(|other| **other != holder) {
-            let Some(rival) = surely_eligible(after, group, *session) else {
+            let Some(rival) = surely_electable(after, history, group, *session) else {
                 continue;
             };
             // A rival that became eligible by this entry may have been too late.
-            let was = earlier.and_then(|group| surely_eligible(before, group, *session));
+            let was = earlier.and_then(|group| surely_electable(before, history, group, *session));
             if was.is_none() || left.contains(&rival.spec.name) {
                 continue;
             }

@@ -9,7 +9,8 @@ use quorate_types::{
     Phase, SessionId,
 };
 
-use super::best_contender_leads::{eligible, surely_eligible};
+use super::best_contender_leads::{eligible, surely_electable};
+use super::step_history::StepHistory;
 use super::{Verdict, Violation};
 
 /// Counts of what was checked.
@@ -29,7 +30,13 @@ impl Settled {
     ///
     /// # Errors
     /// If it left something undone.
-    pub fn on_committed(&mut self, entry: &AppliedEntry, before: &State, after: &State) -> Verdict {
+    pub fn on_committed(
+        &mut self,
+        entry: &AppliedEntry,
+        history: &StepHistory,
+        before: &State,
+        after: &State,
+    ) -> Verdict {
         for event in &entry.events {
             let Event::Transition {
                 group: key,
@@ -58,7 +65,7 @@ impl Settled {
                 let ends = group.cooldowns.iter().map(|it| it.until);
                 self.missable_until = ends.fold(self.missable_until, Ord::max);
             }
-            if let Some(what) = undone(group, earlier, after, self.missable_until) {
+            if let Some(what) = undone(group, earlier, after, history, self.missable_until) {
                 return Err(violation(entry, &group.key, what));
             }
         }
@@ -127,6 +134,7 @@ fn undone(
     group: &Group,
     earlier: Option<&Group>,
     state: &State,
+    history: &StepHistory,
     missable_until: ClusterTime,
 ) -> Option<&'static str> {
     let now = state.cluster_time();
@@ -135,7 +143,7 @@ fn undone(
     let mut others = group.contenders.keys().filter(|one| Some(**one) != holder);
     let pending = group.pending.as_ref();
     let leaves = |session| {
-        let node = surely_eligible(state, group, session)?;
+        let node = surely_electable(state, history, group, session)?;
         let is_left = pending.is_some_and(|p| p.from.as_ref() == Some(&node.spec.name));
         (!is_left).then_some(())
     };
@@ -156,9 +164,14 @@ fn undone(
         }
         Phase::Vacant if can_follow => Some("is vacant, though a contender could lead it"),
         Phase::Vacant if may_grant && earlier.is_some_and(|it| it.phase != Phase::Vacant) => {
-            idle_in_vain(group, state)
+            idle_in_vain(group, state, history)
         }
-        Phase::Active if may_await_answers(group, state) || may_await_health(group, state) => None,
+        Phase::Active
+            if may_await_answers(group, state, history)
+                || may_await_health(group, state, history) =>
+        {
+            None
+        }
         Phase::Active if can_follow && pending.is_some_and(|p| p.not_before <= now) => {
             Some("should change hands, and has a possible successor")
         }
@@ -169,7 +182,7 @@ fn undone(
                 .iter()
                 .filter(|(_, other)| led.is_some_and(|holder| other.priority > holder.priority));
             let mut better =
-                better.filter_map(|(session, _)| surely_eligible(state, group, *session));
+                better.filter_map(|(session, _)| surely_electable(state, history, group, *session));
             better
                 .any(|node| {
                     group
@@ -204,7 +217,7 @@ fn undone(
 }
 
 /// Finds a vacant group whose contender is well, and only closed by a step that runs no command.
-fn idle_in_vain(group: &Group, state: &State) -> Option<&'static str> {
+fn idle_in_vain(group: &Group, state: &State, history: &StepHistory) -> Option<&'static str> {
     let steps = || state.operations().flat_map(|(_, it)| &it.steps);
     let is_idle = |(session, contender): (&SessionId, &quorate_coord::Contender)| {
         let session = state.session(*session).filter(|it| !it.revoked)?;
@@ -218,8 +231,7 @@ fn idle_in_vain(group: &Group, state: &State) -> Option<&'static str> {
         let mut agents = state.known_agents();
         let passes =
             agents.any(|(name, it)| *name == node.spec.name && it.health == NodeHealth::Passing);
-        let is_well =
-            !state.is_unheard(&node.spec.name) && (passes || own().all(|it| it.attempt == 0));
+        let is_well = !history.may_have_killed(node) && (passes || own().all(|it| it.attempt == 0));
         (is_fit && is_well && !runs && own().any(Step::has_closed_node)).then_some(())
     };
     let has_last_resorts = state.feature_level() >= FeatureLevel(3);
@@ -237,7 +249,7 @@ fn violation(entry: &AppliedEntry, key: &GroupKey, what: &str) -> Violation {
 
 /// Whether a handover may wait, because agents show that its poll could lack answers
 /// (docs/operations.md#steps-and-polls).
-pub(super) fn may_await_answers(group: &Group, state: &State) -> bool {
+pub(super) fn may_await_answers(group: &Group, state: &State, history: &StepHistory) -> bool {
     let ElectionPolicy::Freshest { answers_min } = group.spec.policy else {
         return false;
     };
@@ -252,21 +264,25 @@ pub(super) fn may_await_answers(group: &Group, state: &State) -> bool {
     };
     let is_short = group.contenders.len() < answers_min.unwrap_or(3) as usize;
     state.known_agents().any(|(node, agent)| {
-        let is_unhealthy = matches!(agent.health, NodeHealth::Failing(_));
+        let is_unhealthy = matches!(agent.health, NodeHealth::Failing(_))
+            || state
+                .node(node)
+                .is_some_and(|it| history.may_have_killed(it));
         // A step may have stopped a follower, which then no longer contends.
-        let is_down = contends(node) && is_unhealthy || is_in_step(node);
+        let is_down = contends(node) && is_unhealthy
+            || history.has_contended(group, node) && is_in_step(node);
         is_short || Some(node) != leader && is_down
     })
 }
 
 /// Whether a step's handover may wait, because no other open contender is known to be well.
-fn may_await_health(group: &Group, state: &State) -> bool {
+fn may_await_health(group: &Group, state: &State, history: &StepHistory) -> bool {
     let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
     let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
     let is_well = |node: &Node| {
         let name = &node.spec.name;
         let mut agents = state.known_agents();
-        !state.is_unheard(name)
+        !history.may_be_down(state, node)
             && !agents.any(|(of, it)| of == name && matches!(it.health, NodeHealth::Failing(_)))
     };
     let others = group
@@ -275,6 +291,6 @@ fn may_await_health(group: &Group, state: &State) -> bool {
         .filter(|it| Some(**it) != group.holder());
     steps.any(|it| it.node.as_ref() == leader && !it.is_over())
         && !others
-            .filter_map(|it| surely_eligible(state, group, *it))
+            .filter_map(|it| surely_electable(state, history, group, *it))
             .any(is_well)
 }

@@ -9,8 +9,9 @@ use quorate_coord::{Command, Envelope, Event, Group, Node, Outcome, Reply, State
 use quorate_replica::AppliedEntry;
 use quorate_types::{Cause, DirectiveKind, GroupKey, GroupName, NodeAdmission, Phase};
 
-use super::best_contender_leads::surely_eligible;
+use super::best_contender_leads::surely_electable;
 use super::groups_are_settled::may_await_answers;
+use super::step_history::StepHistory;
 use super::{Verdict, Violation};
 
 /// Counts of what was checked.
@@ -32,6 +33,7 @@ impl Spread {
         entry: &AppliedEntry,
         envelope: Option<&Envelope>,
         outcome: Option<&Outcome>,
+        history: &StepHistory,
         before: &State,
         after: &State,
     ) -> Verdict {
@@ -82,8 +84,8 @@ impl Spread {
         let left = groups.find(|group| {
             (is_ordered || group.spec.spread)
                 && !merges(&group.key.name, after)
-                && !may_await_answers(group, after)
-                && evens_out_by_moving(group, after).is_some()
+                && !may_await_answers(group, after, history)
+                && evens_out_by_moving(group, after, history).is_some()
         });
         left.map_or(Ok(()), |group| {
             let what = format!("{:?} should move, but does not", group.key);
@@ -146,7 +148,11 @@ fn merges(name: &GroupName, state: &State) -> bool {
 }
 
 /// The node to which a group could move to improve the balance.
-fn evens_out_by_moving<'a>(group: &Group, state: &'a State) -> Option<&'a Node> {
+fn evens_out_by_moving<'a>(
+    group: &Group,
+    state: &'a State,
+    history: &StepHistory,
+) -> Option<&'a Node> {
     let holder = group.holder()?;
     let is_free = group.phase == Phase::Active
         && group.pending.is_none()
@@ -173,7 +179,7 @@ fn evens_out_by_moving<'a>(group: &Group, state: &'a State) -> Option<&'a Node> 
     let moved = u64::from(group.spec.weight);
     let others = group.contenders.keys().filter(|other| **other != holder);
     others.into_iter().find_map(|session| {
-        let receiver = surely_eligible(state, group, *session)?;
+        let receiver = surely_electable(state, history, group, *session)?;
         let left = carried(donor).saturating_sub(moved) * u64::from(receiver.spec.weight);
         let right = (carried(receiver) + moved) * u64::from(donor.spec.weight);
         (left >= right && rank(*session, receiver) >= rank(holder, donor)).then_some(receiver)

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use quorate_coord::{Command, NodeSpec, OperationCommand, Reply};
+use quorate_coord::{Command, NodeSpec, OperationCommand, Reply, State};
 use quorate_types::{
-    ClusterTime, ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Part,
-    Phase, Position, Report, SessionKey, StepOrder, StepOutcome,
+    ClusterTime, ContenderSpec, ContractVersion, NodeAdmission, NodeHealth, NodeName,
+    OperationNumber, Part, Phase, Position, Report, SessionKey, StepOrder, StepOutcome, Term,
 };
 
 use super::{TICK_MS, TTL_MS, World, broken, groups};
@@ -134,8 +134,46 @@ impl World {
             }
             let until_ms = self.now_ms + self.random.u64(..8_000);
             self.stop_service(at, self.now_ms + DETECTION_MS, until_ms);
-            self.offer(at);
+            if self.hosts[at].agent.is_some() && self.random.bool() {
+                return self.offer(at);
+            }
+            // As in a reboot, the agent leaves before its health command can fail.
+            self.count("followers that fail without their agent");
+            self.hosts[at].agent_down_until_ms = self.now_ms + self.random.u64(..8_000);
+            if let Some(Agent { session, .. }) = self.hosts[at].agent.take() {
+                self.heard_ms.remove(&session);
+                let expiry = Command::ExpireSessions {
+                    term: Term(1),
+                    sessions: vec![session],
+                };
+                self.apply(expiry).expect("the leader's own command");
+            }
         }
+    }
+
+    /// Where sessions never end, nothing forces a leader out. So a step must not put a host that is
+    /// known to be down in its place.
+    pub(super) fn check_successor(&mut self, before: &State) -> Verdict {
+        let holder = |state: &State| state.group(&groups()[0])?.holder();
+        let host = |session| {
+            self.hosts
+                .iter()
+                .find(|it| it.session.map(|it| it.id) == session)
+        };
+        let (old, new) = (holder(before), holder(&self.state));
+        let (Some(from), Some(to)) = (old.and(host(old)), new.and(host(new))) else {
+            return Ok(());
+        };
+        let was_drained =
+            (before.node(&from.name)).is_some_and(|it| it.admission == NodeAdmission::Draining);
+        if self.has_sidecars && old != new && was_drained {
+            if to.down.is_some() {
+                let what = format!("{} hands over to {}, which is down", from.name, to.name);
+                return broken("steps_leave_a_leader", what);
+            }
+            self.count("successors of drained hosts");
+        }
+        Ok(())
     }
 
     fn stop_service(&mut self, at: usize, known_from_ms: u64, until_ms: u64) {

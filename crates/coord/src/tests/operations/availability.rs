@@ -471,6 +471,7 @@ fn abort_undoes_a_step_that_was_skipped_after_it_ran_or_whose_leader_is_lost() {
         store.steer(number, OperationOrder::Abort).unwrap();
         while !store.is_over(number) {
             store.finish();
+            store.world.advance(60_000);
         }
         assert_eq!(store.phases(number)[0], StepPhase::Undone);
     }
@@ -627,8 +628,10 @@ fn compaction_and_restart_in_one_plan_leave_a_contender() {
 fn node_stays_drained_while_its_handover_leaves_a_follower_unhealthy() {
     let mut store = Store::new();
     let number = store.roll();
-    store.offer_health(2, NodeHealth::Failing("syncs".into()), 1);
+    store.world.plans = false;
     store.hand_over();
+    store.world.plans = true;
+    store.offer_health(2, NodeHealth::Failing("syncs".into()), 1);
     assert_eq!(store.admission("n1"), NodeAdmission::Draining);
     assert!(store.waits(number, 0).contains("health command fails"));
     store.offer_health(2, NodeHealth::Passing, 2);
@@ -640,10 +643,13 @@ fn handovers_that_never_lead_to_an_order_are_no_progress() {
     let mut store = Store::new();
     let number = store.start(plan(vec![vec![restart("n1")]]));
     for round in 1..=11 {
+        store.world.plans = false;
+        store.hand_over();
         for at in [1, 2] {
             store.offer_health(at, NodeHealth::Failing("syncs".into()), 2 * round);
         }
-        store.hand_over();
+        store.world.plans = true;
+        store.world.follow_plans();
         let (group, to, mode) = (group("a"), Some(node("n1")), TransferMode::Handover);
         done(&store.world.apply(Command::Transfer { group, to, mode }));
         store.hand_over();
@@ -676,4 +682,44 @@ fn unhealthy_node_gets_no_leadership_until_it_recovers() {
     store.offer_health(1, NodeHealth::Passing, 2);
     store.hand_over();
     store.world.check("a", Phase::Active, Some(store.nodes[1]));
+}
+
+#[test]
+fn health_does_not_free_the_node_of_a_command_that_may_yet_take_effect() {
+    let mut store = Store::new();
+    store.set_health(0, NodeHealth::Passing);
+    let mut plan = plan(vec![NODES.map(restart).to_vec()]);
+    plan.limits.failures = 1;
+    let number = store.start(plan);
+    store.hand_over();
+    let (session, order) = store.order();
+    let end = OperationCommand::EndStep {
+        session,
+        operation: number,
+        step: order.step,
+        attempt: order.attempt,
+        report: Box::new(StepOutcome::NeedsOperator("the reboot is pending".into()).into()),
+    };
+    store.command(end).unwrap();
+    store.world.advance(60_000);
+    assert_eq!(store.phases(number)[1], StepPhase::Waiting);
+    store.steer(number, OperationOrder::Skip(0)).unwrap();
+    assert_eq!(store.finish(), 1);
+}
+
+#[test]
+fn node_of_an_aborted_command_counts_for_a_while_although_its_undo_is_done() {
+    let mut store = Store::new();
+    let number = store.roll();
+    assert_eq!(store.finish(), 0);
+    store.hand_over();
+    store.steer(number, OperationOrder::Abort).unwrap();
+    assert_eq!(store.finish(), 1);
+    store.world.advance(5_000);
+    assert_eq!(
+        store.phases(number)[..2],
+        [StepPhase::Waiting, StepPhase::Undone]
+    );
+    store.world.advance(60_000);
+    assert_eq!(store.finish(), 0);
 }

@@ -160,3 +160,63 @@ fn step_mends_the_last_leader_of_a_group_in_which_nobody_can_prepare() {
     }
     assert_eq!(store.orders().len(), 1);
 }
+
+#[test]
+fn health_of_an_agent_that_is_away_makes_neither_a_last_resort_nor_a_successor() {
+    let (mut store, _) = Store::with_step(StepCondition::Drained, 1);
+    store.world.silent.clear();
+    (0..3).for_each(|at| store.set_health(at, NodeHealth::Passing));
+    store.fail();
+    store.world.advance(60_000);
+    store.world.expire(&store.agents);
+    store.world.expire(&store.nodes[1..]);
+    store.world.check("a", Phase::Vacant, None);
+    store.agents[0] = store.world.open_client();
+    store.set_health(0, NodeHealth::Passing);
+    store.world.advance(1_000);
+    let back = store.world.open("n2");
+    store.world.contend(back, "a");
+    store.world.advance(600_000);
+    store.check_leader(store.nodes[0]);
+}
+
+#[test]
+fn step_hands_over_to_no_unhealthy_node_even_if_its_own_is_unhealthy() {
+    let mut store = Store::new();
+    (0..3).for_each(|at| store.set_health(at, NodeHealth::Failing("empty".into())));
+    let mut plan = plan(vec![vec![restart("n1")]]);
+    (plan.limits.at_once, plan.limits.may_strand) = (3, true);
+    let number = store.start(plan);
+    store.check_leader(store.nodes[0]);
+    assert!(store.waits(number, 0).contains("is known to be healthy"));
+}
+
+#[test]
+fn leader_returns_if_its_successors_fail_while_it_stops_even_if_it_is_cordoned() {
+    for admission in [NodeAdmission::Open, NodeAdmission::Cordoned] {
+        let mut store = Store::new();
+        let node = node("n1");
+        done(&store.world.apply(Command::AdmitNode { node, admission }));
+        store.start(plan(vec![vec![restart("n1")]]));
+        store
+            .world
+            .check("a", Phase::Draining, Some(store.nodes[0]));
+        (1..3).for_each(|at| store.set_health(at, NodeHealth::Failing("down".into())));
+        store.world.release(store.nodes[0], "a", None);
+        store.check_leader(store.nodes[0]);
+    }
+}
+
+#[test]
+fn session_that_a_step_may_have_killed_stays_in_doubt_after_the_operation() {
+    let (mut store, number) = Store::with_step(StepCondition::Drained, 1);
+    store.world.contend_at(store.nodes[0], "a", 9);
+    store.fail();
+    store.steer(number, OperationOrder::Skip(0)).unwrap();
+    store.world.advance(5_000);
+    assert_eq!(store.world.group("a").phase, Phase::Active);
+    store.world.silent.clear();
+    store.world.advance(5_000);
+    store.hand_over();
+    store.check_leader(store.nodes[0]);
+}

@@ -1,0 +1,52 @@
+//! What agents and keep-alives say about a node, as elections and handovers use it.
+
+use quorate_types::{NodeHealth, NodeName};
+
+use crate::state::State;
+
+/// How fit a node is to lead. The worst comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Condition {
+    /// Its health command fails, so it may lack data.
+    Failing,
+    /// The agent that ran its health command is away, or a step may have killed its process.
+    Unknown,
+    /// Nothing speaks against it. So is each node without an agent.
+    Well,
+}
+
+impl State {
+    pub(crate) fn condition_of(&self, node: &NodeName) -> Condition {
+        match self.last_health(node) {
+            None => Condition::Well,
+            Some(NodeHealth::Failing(_)) => Condition::Failing,
+            Some(NodeHealth::Passing) if !self.passes_health(node) => Condition::Unknown,
+            Some(_) if self.has_old_session(node) => Condition::Unknown,
+            Some(_) => Condition::Well,
+        }
+    }
+
+    /// Whether a step may rely on a node to lead in place of another. Nothing forces a step's
+    /// handover, so this demands more than an election does.
+    pub(crate) fn can_stand_in(&self, node: &NodeName) -> bool {
+        !self.knows_agent(node)
+            || self.condition_of(node) == Condition::Well
+                && !self.is_unheard(node)
+                && !self.is_restarting(node)
+    }
+
+    fn last_health(&self, node: &NodeName) -> Option<&NodeHealth> {
+        Some(&self.operations.known_agents.get(node)?.health)
+    }
+
+    /// A failure stands while the agent is away.
+    pub(crate) fn fails_health(&self, node: &NodeName) -> bool {
+        matches!(self.last_health(node), Some(NodeHealth::Failing(_)))
+    }
+
+    /// A pass ends with the agent's session: the host may have been rebooted and wiped.
+    pub(super) fn passes_health(&self, node: &NodeName) -> bool {
+        self.last_health(node) == Some(&NodeHealth::Passing)
+            && self.operations.agents.contains_key(node)
+    }
+}
