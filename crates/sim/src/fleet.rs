@@ -47,7 +47,7 @@ pub const EXPECTED: [&str; 14] = [
     "followers that lag",
     "followers that fail before a handover",
     "followers that fail without their agent",
-    "successors of drained hosts",
+    "successors of well or drained hosts",
     "cancels during a handover",
 ];
 

@@ -82,7 +82,7 @@ pub(crate) struct Bid {
     /// Computed when all else is equal.
     hash: OnceCell<u64>,
     ordered: bool,
-    /// Elected only if nobody else is eligible.
+    /// Elected only if no other eligible contender is as well.
     pub(crate) last: bool,
     /// Counts before all criteria but an order.
     pub(crate) condition: Condition,
@@ -352,7 +352,7 @@ impl State {
     }
 
     /// When the first contender that is cooling down here may be elected again.
-    pub(super) fn cooldown_end(&self, group: &Group) -> Option<ClusterTime> {
+    pub(crate) fn cooldown_end(&self, group: &Group) -> Option<ClusterTime> {
         let standing = |node: &NodeName| {
             let session = self.node(node).and_then(|n| n.session);
             session.is_some_and(|s| group.contenders.contains_key(&s))
@@ -365,14 +365,11 @@ impl State {
     }
 }
 
-/// The best bid for a group, and the criterion that decided. Last resorts count only if there is no
-/// other bid.
+/// The best bid for a group, and the criterion that decided.
 pub(super) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<(Bid, Criterion)> {
-    if bids.iter().any(|bid| !bid.last) {
-        bids.retain(|bid| !bid.last);
-    }
-    let condition = bids.iter().map(|bid| bid.condition).max()?;
-    bids.retain(|bid| bid.condition == condition);
+    let rank = |bid: &Bid| (bid.condition, !bid.last);
+    let highest = bids.iter().map(rank).max()?;
+    bids.retain(|bid| rank(bid) == highest);
     let (winner, _) = bids.iter().enumerate().reduce(|a, b| {
         if b.1.compare(a.1, group).0.is_gt() {
             b

@@ -58,7 +58,7 @@ impl State {
             Some(bid) => self.start_drain(cx, id, Some(&bid), kind),
             // A holder that withdrew stops even without a successor; others keep leading.
             None if group.holder_withdraws() => self.start_drain(cx, id, None, kind),
-            None if self.hands_over_for_step(group) => {
+            None if self.awaits_healthy_successor(group) => {
                 self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
             }
             None => {
@@ -68,22 +68,38 @@ impl State {
         }
     }
 
-    fn hands_over_for_step(&self, group: &Group) -> bool {
-        let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
-        let is_closed = |it| self.is_drained_by_step(it) || self.is_barred(it, &group.key.name);
-        self.has_planners() && !group.holder_withdraws() && leader.is_some_and(is_closed)
+    /// Whether a group may pass from one node to another by a handover. Unless an order names it,
+    /// the successor is at least as well; for a step, it must be known to be well.
+    fn may_succeed(&self, group: &Group, from: &NodeName, successor: &Bid) -> bool {
+        let is_for_step = || self.is_drained_by_step(from) || self.is_barred(from, &group.key.name);
+        !self.knows_agent(&successor.node)
+            || successor.is_ordered()
+            || self.can_stand_in(&successor.node)
+            || !is_for_step() && self.condition_of(&successor.node) >= self.condition_of(from)
     }
 
     /// The best contender to which the holder may hand over.
     fn choose_successor(&self, group: &Group) -> Option<Bid> {
         let mut bids = self.bids(group, group.is_prepared_for(), group.holder());
-        if self.hands_over_for_step(group) {
-            bids.retain(|bid| bid.is_ordered() || self.can_stand_in(&bid.node));
+        let from = group.tenure.as_ref().and_then(|it| it.node.as_ref());
+        if let Some(from) = from.filter(|_| !group.holder_withdraws()) {
+            bids.retain(|bid| self.may_succeed(group, from, bid));
         }
         best(bids, &group.key.name).map(|(bid, _)| bid)
     }
 
-    /// Whether a step's handover waits for a healthy successor.
+    /// The holder that has just released, if its successor has failed meanwhile. It returns even if
+    /// its node is closed: unlike the others, it has all data.
+    fn returning_holder(&self, group: &Group, successor: &Bid) -> Option<Bid> {
+        let from =
+            (group.holder_last.as_ref()).filter(|it| !self.may_succeed(group, it, successor))?;
+        let session = self.session(self.node(from)?.session?)?;
+        let contender = group.contenders.get(&session.key.id)?;
+        (!session.revoked && !contender.withdrawing)
+            .then(|| self.bid_for_its_data(group, session.key.id))?
+    }
+
+    /// Whether a handover waits for a healthy successor.
     #[must_use]
     pub fn awaits_healthy_successor(&self, group: &Group) -> bool {
         self.choose_successor(group).is_none()
@@ -329,18 +345,10 @@ impl State {
         let Ok(bid) = self.bid(group, heir.session, contender, prepares) else {
             return false;
         };
-        // The successor has failed while the holder stopped for a step. The holder returns: unlike
-        // the others, it has all data.
-        let held_last = |it| {
-            self.session(it)
-                .is_some_and(|it| it.node == group.holder_last)
-        };
-        let has_failed = !bid.is_ordered() && !self.can_stand_in(&bid.node);
-        let back = has_failed.then(|| self.or_last_resort(group, None, held_last));
-        let (bid, criterion, prepares) = match back.flatten() {
+        let (bid, criterion, prepares) = match self.returning_holder(group, &bid) {
             None => (bid, Criterion::Succession, prepares),
             Some(_) if self.is_polled(group) => return false,
-            Some((back, criterion)) => (back, criterion, group.spec.readiness),
+            Some(back) => (back, Criterion::Only, group.spec.readiness),
         };
         let to = if prepares {
             Phase::Preparing

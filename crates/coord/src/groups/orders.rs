@@ -271,7 +271,7 @@ impl State {
         let (name, admission) = (node.spec.name.clone(), node.admission);
         if self.has_planners()
             && admission != NodeAdmission::Open
-            && (is_for_data || self.is_drained_by_step(&name))
+            && (is_for_data || admission == NodeAdmission::Draining)
             && self.drain_one(cx, id, &name)
             && admission == NodeAdmission::Cordoned
         {

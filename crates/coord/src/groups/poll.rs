@@ -109,7 +109,10 @@ impl State {
             false => self.decide_poll_at_level2(group, at_deadline),
         };
         match elected {
-            Some((bid, criterion)) => self.elect_polled(cx, id, &bid, criterion, false),
+            Some((bid, criterion)) => {
+                self.note_silent(id, at_deadline);
+                self.elect_polled(cx, id, &bid, criterion, false);
+            }
             None if at_deadline => {
                 if self.has_planners() {
                     self.poll_memory_mut(id).repeats = true;
@@ -117,6 +120,15 @@ impl State {
                 self.end_tenure(cx, id, Cause::Overdue, None);
             }
             None => {}
+        }
+    }
+
+    fn note_silent(&mut self, id: GroupId, at_deadline: bool) {
+        let asked = self.tenure_of(id).0.asked.iter();
+        let silent = asked.filter(|(_, answer)| at_deadline && answer.is_none());
+        let silent = silent.map(|(session, _)| *session).collect();
+        if self.has_planners() {
+            self.poll_memory_mut(id).silent = silent;
         }
     }
 

@@ -2,8 +2,8 @@
 //! data (docs/groups.md#who-must-answer-a-poll).
 
 use quorate_types::{
-    DataPosition, ElectionPolicy, FencingToken, Member, NodeAdmission, NodeName, Phase, PollAnswer,
-    ReplicaSet, Revision, SessionId,
+    Cause, DataPosition, ElectionPolicy, FencingToken, Member, NodeAdmission, NodeName, Phase,
+    PollAnswer, ReplicaSet, Revision, SessionId,
 };
 
 use super::elect::{Bid, best};
@@ -200,6 +200,18 @@ impl Tally {
                 || has_no_data && named.is_none()
         };
         let counted: Vec<_> = self.answers.iter().filter(counts).collect();
+        // A leader that has released has all acknowledged writes while its session lasts. Without
+        // this rule, one silent follower would turn a handover into an outage.
+        let last = (group.history.iter().rev()).find(|it| it.activated_at.is_some());
+        let released_by = last
+            .filter(|it| it.cause == Cause::Released)
+            .and_then(|it| it.holder);
+        if named.is_none()
+            && self.is_overdue
+            && counted.iter().any(|it| Some(it.session) == released_by)
+        {
+            return Ok(());
+        }
         let needed = match is_known {
             true => least,
             false => least.max(voters.len().saturating_sub(spare)),

@@ -43,6 +43,8 @@ pub(super) struct PollMemory {
     pub(super) has_seen_data: bool,
     /// Whether a node ever gave a full answer, which can have a token.
     pub(super) has_tokens: bool,
+    /// Contenders for which the last poll that elected somebody waited until its deadline.
+    pub(super) silent: Vec<SessionId>,
     /// When the last voter whose place a newcomer took was seen.
     displaced_at: Option<ClusterTime>,
 }
@@ -135,8 +137,18 @@ impl State {
         // Even with enough answers, a poll waits for all if the others lag behind the leader.
         // So does one of a group without writes, also for a voter that a step has stopped.
         group.contenders.len() < needed
+            || self.silent_contender(group).is_some()
             || !self.contending_nodes(group).all(answers)
             || voters().any(|it| Some(it) != leader && self.is_taken(it))
+    }
+
+    /// A follower for which the last poll waited in vain. The next one probably would too.
+    #[must_use]
+    pub fn silent_contender(&self, group: &Group) -> Option<&NodeName> {
+        let mut silent = self.poll_memory(group.id)?.silent.iter();
+        let follows =
+            |it: &&SessionId| group.contenders.contains_key(it) && group.holder() != Some(**it);
+        self.session(*silent.find(follows)?)?.node.as_ref()
     }
 
     pub(super) fn contending_nodes<'a>(

@@ -360,7 +360,9 @@ fn strands<'a>(
             Some(**id) != session
                 && state.admit(group, **id, it).is_ok_and(|other| {
                     let name = &other.spec.name;
+                    let cooldown = group.cooldown(name).filter(|_| group.holder() == session);
                     is_up(name)
+                        && cooldown.is_none_or(|it| it.until <= state.cluster_time)
                         && !state.is_outsider(group.id, name)
                         && !state.is_flapping_in(group.id, name)
                 })

@@ -29,10 +29,9 @@ impl State {
     /// Whether a step may rely on a node to lead in place of another. Nothing forces a step's
     /// handover, so this demands more than an election does.
     pub(crate) fn can_stand_in(&self, node: &NodeName) -> bool {
-        !self.knows_agent(node)
-            || self.condition_of(node) == Condition::Well
-                && !self.is_unheard(node)
-                && !self.is_restarting(node)
+        self.condition_of(node) == Condition::Well
+            && !self.is_unheard(node)
+            && !self.is_restarting(node)
     }
 
     fn last_health(&self, node: &NodeName) -> Option<&NodeHealth> {

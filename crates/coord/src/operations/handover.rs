@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_types::{
-    GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
+    Cause, GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
 };
 
 use super::{Operation, Step, StepPhase};
@@ -110,13 +110,20 @@ impl State {
         self.steps_draining(node).next().is_some()
     }
 
-    /// Whether a node that steps close to a group may lead it if no other is well. A compaction is
+    /// Whether a node that is closed to a group may lead it if no other is well. A compaction is
     /// stopped for that.
     pub(crate) fn is_last_resort(&self, node: &Node, group: &Group) -> bool {
         let name = &node.spec.name;
-        // A cordoned node keeps what it leads, and gets nothing else.
-        let would_lead =
-            |step: &Step| step.has_closed_node() || group.holder_last.as_ref() == Some(name);
+        // Whoever has closed a node, it gets back what its process has released in vain. The step
+        // that asked for the release may be over.
+        let has_released = || {
+            let session = node.session.and_then(|it| self.session(it));
+            group.holder_last.as_ref() == Some(name)
+                && group
+                    .predecessor
+                    .is_some_and(|it| it.outcome == Cause::Released)
+                && session.is_some_and(|it| it.key.created.0 <= group.token_last.0)
+        };
         // A command may have wiped the node. Only a poll or its health can show that it has data.
         let may_have_data =
             || self.is_polled(group) || self.passes_health(name) || !self.is_taken(name);
@@ -124,7 +131,8 @@ impl State {
             _ if !self.has_planners() || self.has_old_session(name) => false,
             NodeAdmission::Open => self.is_barred(name, &group.key.name),
             _ => {
-                self.steps_draining(name).any(would_lead)
+                (self.steps_draining(name).any(Step::has_closed_node)
+                    || self.knows_agent(name) && has_released())
                     && !self.is_restarting(name)
                     && may_have_data()
             }
@@ -224,11 +232,9 @@ impl State {
         }
     }
 
-    /// Calls off the transfer that a step ordered. A cordoned or draining node still hands over.
+    /// Calls off the transfer that a step ordered. A draining node still hands over.
     fn end_step_handover(&mut self, cx: &mut Context<'_>, node: &NodeName, group: &GroupName) {
-        if let (Some(id), Some(found)) = (self.group_id(group), self.node(node))
-            && found.admission != NodeAdmission::Cordoned
-        {
+        if let Some(id) = self.group_id(group) {
             self.call_off_transfer(cx, id, node);
             self.resume_drain(cx, id, node);
         }

@@ -3,7 +3,7 @@
 use quorate_types::{ClusterTime, OperationNumber, WallTime};
 
 use super::actions::{OperationAction, OperationActionKind as Kind};
-use super::budget::{DisruptionBudget, Gate, Unavailable};
+use super::budget::{DisruptionBudget, Gate, Obstacle, Unavailable};
 use super::{Operation, Step, StepPhase};
 use crate::plan::{Draft, PlanInput};
 use crate::state::State;
@@ -111,6 +111,8 @@ struct Search {
     found: Option<usize>,
     /// The earliest time at which a held step is due.
     due: Option<ClusterTime>,
+    /// When a contender that a step needs has cooled down. That changes no revision.
+    cooled_at: Option<ClusterTime>,
 }
 
 impl Scheduler<'_> {
@@ -146,6 +148,9 @@ impl Scheduler<'_> {
         }
         for _ in 0..BEGUN_MAX {
             let search = self.next_step();
+            if let Some(at) = search.cooled_at {
+                self.draft.wake_by(at);
+            }
             if !search
                 .found
                 .is_some_and(|at| self.propose(Kind::Begin(at as u32)))
@@ -174,7 +179,7 @@ impl Scheduler<'_> {
     fn next_step(&self) -> Search {
         let (state, operation) = (&self.draft.state, self.operation());
         let mut budget = DisruptionBudget::new(state, self.number, Gate::Begin);
-        let mut due: Option<ClusterTime> = None;
+        let (mut due, mut cooled_at): (Option<ClusterTime>, Option<ClusterTime>) = (None, None);
         if budget.is_spent() {
             return Search::default();
         }
@@ -184,7 +189,14 @@ impl Scheduler<'_> {
             .filter(|(at, _)| operation.steps[*at].phase == StepPhase::Waiting);
         let mut ready = waiting.filter_map(|(at, planned)| {
             let held_until = match state.hold_of(operation, at, self.input.wall) {
-                None => return Some((at, budget.admit(planned).ok()?)),
+                None => {
+                    let admitted = budget.admit(planned);
+                    if let Err(Obstacle::Strands { group, .. }) = admitted {
+                        let end = state.group(group).and_then(|it| state.cooldown_end(it));
+                        cooled_at = cooled_at.into_iter().chain(end).min();
+                    }
+                    return Some((at, admitted.ok()?));
+                }
                 Some(Hold::Canary) => return None,
                 Some(Hold::Retry(until) | Hold::Delay(until)) => until,
                 // A change of mode causes a plan anyway. The time marks the wait as intended.
@@ -205,7 +217,11 @@ impl Scheduler<'_> {
             ready.next()
         };
         let found = found.map(|(at, _)| at);
-        Search { found, due }
+        Search {
+            found,
+            due,
+            cooled_at,
+        }
     }
 
     /// Pauses an operation that nothing will advance, or sets the time to look again.
@@ -222,7 +238,9 @@ impl Scheduler<'_> {
             .failed()
             .iter()
             .filter_map(|at| steps[*at].node.as_ref());
-        let failed = failed.filter(|node| unavailable.contains_key(node));
+        // Keep-alives end a doubt soon, or else the session ends.
+        let stays_down = |it: &Unavailable<'_>| *it != Unavailable::Unheard;
+        let failed = failed.filter(|node| unavailable.get(node).is_some_and(stays_down));
         let has_failed_canary = !steps.failed().is_empty()
             && steps
                 .open()

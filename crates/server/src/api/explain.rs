@@ -97,21 +97,7 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
             "a step keeps `{node}` drained; if it runs and has its data, `quorate node uncordon {node}` lets it lead"
         ))
     });
-    let cause =
-        if found.phase != Phase::Active || found.pending.is_none() || group.holder_withdraws() {
-            None
-        } else if state.poll_would_wait(group) {
-            Some("a node that must answer the poll is away, unhealthy or in a step")
-        } else {
-            (state.awaits_healthy_successor(group))
-                .then_some("no other open node is known to be healthy")
-        };
-    let held = cause.map(|cause| {
-        format!(
-            "the handover waits: {cause}. \
-             See `quorate op agents`; `quorate group transfer {name} --force` does not wait"
-        )
-    });
+    let held = held_handover(state, group);
     let set = state.membership(name).map(|membership| {
         let nodes = membership.set.members.iter().map(|it| it.node.as_str());
         let (nodes, acks) = (nodes.collect::<Vec<_>>().join(", "), membership.set.acks);
@@ -142,6 +128,33 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
         fault_reports: reports.to_vec(),
         fault_reports_needed: tenure.and_then(|tenure| tenure.reports_needed),
     })
+}
+
+/// Why handovers wait for other nodes, and the way out.
+fn held_handover(state: &coord::State, group: &coord::Group) -> Option<String> {
+    let waits =
+        group.phase == Phase::Active && group.pending.is_some() && !group.holder_withdraws();
+    let name = &group.key.name;
+    if state.poll_would_wait(group)
+        && let Some(node) = state.silent_contender(group)
+    {
+        Some(format!(
+            "handovers wait: `{node}` did not answer the last poll. Mend it and restart it, or use \
+             `quorate group transfer {name} --force`"
+        ))
+    } else if waits && state.poll_would_wait(group) {
+        Some(format!(
+            "the handover waits: a node that must answer the poll is away, unhealthy or in a step. \
+             See `quorate op agents`; `quorate group transfer {name} --force` does not wait"
+        ))
+    } else {
+        (waits && state.awaits_healthy_successor(group)).then(|| {
+            format!(
+                "the handover waits: no other open node is known to be healthy. \
+                 See `quorate op agents`; `quorate group transfer {name} --to NODE` does not wait"
+            )
+        })
+    }
 }
 
 fn reason(group: &coord::Group, found: &coord::Explanation) -> String {
@@ -265,7 +278,8 @@ fn excluded(exclusion: &coord::Exclusion, now: ClusterTime) -> String {
             format!("its node is already preparing its maximum of {limit} tenures")
         }
         coord::Exclusion::HeldLast => {
-            "it held the previous tenure: it is elected only if nobody else can be".to_owned()
+            "it held the previous tenure: it is elected only if no other node is as healthy"
+                .to_owned()
         }
         coord::Exclusion::Outranked { by } => format!("the holder won: {}", criterion(*by)),
         coord::Exclusion::HolderStays { by } => {

@@ -164,14 +164,19 @@ async fn keys_are_written_and_read_with_the_numbers_of_etcd() {
     assert_eq!(last.kvs[0].mod_revision, 4);
 
     // A read-only transaction writes no log entry and no revision.
-    let applied = cluster.server(0).digest();
-    let reads = pb::TxnRequest {
-        success: vec![range_op("k")],
-        ..Default::default()
-    };
-    let reads = at.kv.txn(reads).await.unwrap().into_inner();
-    assert_eq!((reads.succeeded, revision(&reads.header)), (true, 4));
-    assert_eq!(cluster.server(0).digest(), applied);
+    // The leader writes entries of its own, but not during each of several tries.
+    let mut is_unlogged = false;
+    for _ in 0..5 {
+        let applied = cluster.server(0).digest();
+        let reads = pb::TxnRequest {
+            success: vec![range_op("k")],
+            ..Default::default()
+        };
+        let reads = at.kv.txn(reads).await.unwrap().into_inner();
+        assert_eq!((reads.succeeded, revision(&reads.header)), (true, 4));
+        is_unlogged |= cluster.server(0).digest() == applied;
+    }
+    assert!(is_unlogged);
 
     let delete = pb::DeleteRangeRequest {
         key: "k".into(),

@@ -2,6 +2,7 @@
 //! its node is not cordoned or drained, has the required labels, and stays within its limits
 //! (guarantee 9; `proto/quorate/v1/group.proto`).
 //! From feature level 3 on, a poll's highest answer is a floor, and may put a closed node first.
+//! A closed node may also get back what it has released, if its successor fails.
 //!
 //! This keeps its own record of nodes, admissions and groups, from the commands in the log. It uses
 //! none of the state's rules.
@@ -11,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_coord::{Command, Envelope, Event, NodeSpec, Outcome, Reply, RequestKey};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    ClusterTime, DirectiveKind, GroupKey, GroupName, GroupSpec, NodeAdmission, NodeName, Phase,
-    Report, SessionId, TenureId,
+    Cause, ClusterTime, DirectiveKind, GroupKey, GroupName, GroupSpec, NodeAdmission, NodeName,
+    Phase, Report, SessionId, TenureId,
 };
 
 use super::polls_are_answered::has_complete_release;
@@ -36,6 +37,10 @@ pub struct Eligible {
     admissions: BTreeMap<NodeName, NodeAdmission>,
     /// Nodes that an operation may have drained, which `admissions` does not show.
     operated: BTreeSet<NodeName>,
+    /// Whether an agent has come, from whose reports a handover can turn out to be in vain.
+    has_agents: bool,
+    /// The session that released each group last, unless another has led since.
+    released: BTreeMap<GroupKey, SessionId>,
     specs: BTreeMap<GroupName, GroupSpec>,
     /// The contenders of each group, without those that withdrew.
     standing: BTreeMap<GroupName, BTreeSet<SessionId>>,
@@ -90,6 +95,7 @@ impl Eligible {
         }
         match command {
             Some(Command::RaiseFeatureLevel { level }) => self.has_floors |= level.0 >= 3,
+            Some(Command::OfferSteps { .. }) => self.has_agents = true,
             // Deadlines fired earlier, and could still elect a session that withdraws here.
             Some(Command::Withdraw { session, groups }) if has_effect => {
                 for group in groups {
@@ -192,7 +198,7 @@ impl Eligible {
                     from,
                     to,
                     tenure,
-                    ..
+                    cause,
                 },
                 _,
             ) => match (to, tenure.holder) {
@@ -203,7 +209,10 @@ impl Eligible {
                     let is_needed = self.has_floors
                         && *from == Phase::Polling
                         && self.is_needed(entry, &tenure.key, holder, command)?;
-                    let verdict = self.on_chosen(group, holder, is_needed);
+                    let returns = self.has_floors
+                        && self.has_agents
+                        && self.released.get(group) == Some(&holder);
+                    let verdict = self.on_chosen(group, holder, is_needed || returns);
                     // Fresher data come before limits, unless everything was handed over.
                     if *from == Phase::Vacant
                         || has_complete_release(entry, &tenure.key) && !is_needed
@@ -213,7 +222,12 @@ impl Eligible {
                     self.held.insert(group.clone(), (holder, prepares));
                     return verdict;
                 }
-                (Phase::Vacant, _) => {
+                (Phase::Vacant, holder) => {
+                    if !matches!(from, Phase::Polling | Phase::Preparing) {
+                        self.released.remove(group);
+                        let holder = holder.filter(|_| *cause == Cause::Released);
+                        self.released.extend(holder.map(|it| (group.clone(), it)));
+                    }
                     let successor = tenure.successor.as_ref().map(|it| &it.node);
                     for node in tenure.node.iter().chain(successor) {
                         self.note_cooling(entry, &group.name, node);
@@ -302,8 +316,7 @@ impl Eligible {
         *until = entry.cluster_time.plus_ms(longest_ms).max(*until);
     }
 
-    /// A session was chosen to lead a group, now or next. `is_needed`: for data that no open node
-    /// has.
+    /// A session was chosen to lead a group, now or next. `is_needed`: its node may be closed.
     fn on_chosen(&mut self, group: &GroupKey, session: SessionId, is_needed: bool) -> Verdict {
         self.checked += 1;
         let Some(process) = self.processes.get(&session) else {
@@ -366,11 +379,11 @@ mod tests {
     use std::sync::Arc;
 
     use quorate_coord::{Tenure, TenureOf};
-    use quorate_types::{Cause, ContenderSpec, SessionKey};
     use quorate_types::{
         ClusterTime, ContractVersion, FencingToken, LogIndex, Principal, Revision, TenureNumber,
         Term, TraceId, WallTime,
     };
+    use quorate_types::{ContenderSpec, SessionKey};
 
     use super::*;
 

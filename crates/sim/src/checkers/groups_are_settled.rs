@@ -262,7 +262,8 @@ pub(super) fn may_await_answers(group: &Group, state: &State, history: &StepHist
         let session = state.node(node).and_then(|it| it.session);
         session.is_some_and(|it| group.contenders.contains_key(&it))
     };
-    let is_short = group.contenders.len() < answers_min.unwrap_or(3) as usize;
+    let is_short = group.contenders.len() < answers_min.unwrap_or(3) as usize
+        || history.has_silent_contender(group);
     state.known_agents().any(|(node, agent)| {
         let is_unhealthy = matches!(agent.health, NodeHealth::Failing(_))
             || state

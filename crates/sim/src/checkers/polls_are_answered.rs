@@ -1,13 +1,15 @@
 //! Under the freshest policy, a poll only elects after all contenders that were asked have
 //! answered, or as many as the policy names (protocol, section 4): a contender without an answer
 //! may have data that nobody else has. After a release at a known position, no answers are needed.
+//! From feature level 3 on, the answer of the session that released can replace those of all.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_coord::{Event, State};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    Cause, DirectiveKind, ElectionPolicy, Phase, Predecessor, SessionKey, TenureId,
+    Cause, DirectiveKind, ElectionPolicy, FeatureLevel, GroupKey, Phase, Predecessor, SessionId,
+    SessionKey, TenureId,
 };
 
 use super::{Verdict, Violation};
@@ -19,6 +21,8 @@ pub struct Polls {
     asked: BTreeMap<TenureId, BTreeSet<SessionKey>>,
     /// Contenders that sent an answer.
     answered: BTreeMap<TenureId, BTreeSet<SessionKey>>,
+    /// The session that led each group last, if it released.
+    released: BTreeMap<GroupKey, SessionId>,
     /// How many elections were checked.
     pub checked: u64,
 }
@@ -65,11 +69,35 @@ impl Polls {
                 } => {
                     let asked = self.asked.remove(&tenure.key).unwrap_or_default();
                     let answered = self.answered.remove(&tenure.key).unwrap_or_default();
+                    let group = state.group(&tenure.key.group);
+                    let has_leader = state.feature_level() >= FeatureLevel(3)
+                        && group.is_some_and(|it| {
+                            !matches!(
+                                it.spec.policy,
+                                ElectionPolicy::Freshest {
+                                    answers_min: Some(_)
+                                }
+                            )
+                        })
+                        && (self.released.get(&tenure.key.group_key()))
+                            .is_some_and(|id| answered.iter().any(|it| it.id == *id));
                     if *cause == Cause::Polled
+                        && !has_leader
                         && let Some(needed) = needed(entry, &tenure.key, state, asked.len())
                     {
                         self.on_elected(&tenure.key, &asked, &answered, needed)?;
                     }
+                }
+                Event::Transition {
+                    group,
+                    to: Phase::Vacant,
+                    cause,
+                    tenure,
+                    ..
+                } if tenure.activated_at.is_some() => {
+                    self.released.remove(group);
+                    let holder = tenure.holder.filter(|_| *cause == Cause::Released);
+                    self.released.extend(holder.map(|it| (group.clone(), it)));
                 }
                 _ => {}
             }
@@ -140,7 +168,7 @@ fn is_complete(predecessor: Predecessor) -> bool {
 mod tests {
     use super::*;
 
-    use quorate_types::{GroupName, Revision, SessionId, TenureNumber};
+    use quorate_types::{GroupName, Revision, TenureNumber};
 
     #[test]
     fn an_election_that_did_not_wait_for_an_answer_is_reported() {

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_coord::{Group, Node, State, StepPhase};
-use quorate_types::{GroupKey, NodeName, SessionId};
+use quorate_coord::{Group, Node, State, StepPhase, Tenure};
+use quorate_types::{GroupKey, NodeName, Phase, SessionId};
 
 /// The record, up to some entry.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +13,8 @@ pub struct StepHistory {
     exposed: BTreeSet<SessionId>,
     /// Nodes that have lost a session while their agent was known.
     restarted: BTreeSet<NodeName>,
+    /// Sessions that have let the deadline of a group's poll pass.
+    silent: BTreeSet<(GroupKey, SessionId)>,
     /// Who has ever contended where. A poll may need a node that a step has stopped.
     contended: BTreeSet<(GroupKey, NodeName)>,
 }
@@ -50,6 +52,22 @@ impl StepHistory {
                 self.restarted.insert(node.clone());
             }
         }
+        for group in before.groups() {
+            let poll = group
+                .tenure
+                .as_deref()
+                .filter(|_| group.phase == Phase::Polling);
+            let is_overdue =
+                |it: &&Tenure| it.deadline.is_some_and(|at| at <= after.cluster_time());
+            let asked = poll
+                .filter(is_overdue)
+                .into_iter()
+                .flat_map(|it| it.asked.iter());
+            let silent = asked.filter(|(_, answer)| answer.is_none());
+            for (session, _) in silent {
+                self.silent.insert((group.key.clone(), *session));
+            }
+        }
         for group in after.groups() {
             let sessions = group.contenders.keys().filter_map(|it| after.session(*it));
             let nodes = sessions.filter_map(|it| it.node.clone());
@@ -79,6 +97,10 @@ impl StepHistory {
                 it.node.as_ref() == Some(&node.spec.name)
                     && matches!(it.phase, StepPhase::Ordered { .. })
             })
+    }
+
+    pub(super) fn has_silent_contender(&self, group: &Group) -> bool {
+        (group.contenders.keys()).any(|it| self.silent.contains(&(group.key.clone(), *it)))
     }
 
     pub(super) fn has_contended(&self, group: &Group, node: &NodeName) -> bool {

@@ -46,6 +46,8 @@ pub(super) struct Host {
     session: Option<SessionKey>,
     agent: Option<Agent>,
     agent_down_until_ms: u64,
+    /// When a command last ended there.
+    touched_ms: u64,
     pub(super) is_gone: bool,
     /// The steps whose effect is on its disk.
     pub(super) effects: BTreeSet<(OperationNumber, u32)>,
@@ -62,6 +64,7 @@ impl Host {
             session: None,
             agent: None,
             agent_down_until_ms: 0,
+            touched_ms: 0,
             is_gone: false,
             effects: BTreeSet::new(),
         }
@@ -151,8 +154,8 @@ impl World {
         }
     }
 
-    /// Where sessions never end, nothing forces a leader out. So a step must not put a host that is
-    /// known to be down in its place.
+    /// Where sessions never end, nothing forces a leader out. So a host that is down must not take
+    /// the place of one that is well, nor of any that a step has drained.
     pub(super) fn check_successor(&mut self, before: &State) -> Verdict {
         let holder = |state: &State| state.group(&groups()[0])?.holder();
         let host = |session| {
@@ -166,12 +169,18 @@ impl World {
         };
         let was_drained =
             (before.node(&from.name)).is_some_and(|it| it.admission == NodeAdmission::Draining);
-        if self.has_sidecars && old != new && was_drained {
+        let is_well = from.down.is_none()
+            && from
+                .agent
+                .as_ref()
+                .is_some_and(|it| it.offered == Some(NodeHealth::Passing))
+            && from.touched_ms + 2 * TTL_MS < self.now_ms;
+        if self.has_sidecars && old != new && (was_drained || is_well) {
             if to.down.is_some() {
                 let what = format!("{} hands over to {}, which is down", from.name, to.name);
                 return broken("steps_leave_a_leader", what);
             }
-            self.count("successors of drained hosts");
+            self.count("successors of well or drained hosts");
         }
         Ok(())
     }
@@ -411,6 +420,7 @@ impl World {
     }
 
     fn end_command(&mut self, at: usize, session: SessionKey, order: &StepOrder) {
+        self.hosts[at].touched_ms = self.now_ms;
         let step = (order.operation, order.step);
         let outcome = if self.strikes(10) {
             StepOutcome::Failed("no".into())

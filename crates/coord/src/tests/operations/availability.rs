@@ -723,3 +723,34 @@ fn node_of_an_aborted_command_counts_for_a_while_although_its_undo_is_done() {
     store.world.advance(60_000);
     assert_eq!(store.finish(), 0);
 }
+
+#[test]
+fn leader_is_not_restarted_while_the_other_contenders_cool_down() {
+    let mut store = Store::new();
+    let spec = GroupSpec {
+        cooldown_ms: 30_000,
+        cooldown_max_ms: 60_000,
+        ..plain()
+    };
+    store.world.create("g", spec);
+    for at in [1, 0] {
+        store.world.contend(store.nodes[at], "g");
+    }
+    store.restart_service(1);
+    store.world.silent.clear();
+    store.world.contend(store.nodes[1], "g");
+    let on = StepPlace::Node(node("n1"));
+    store.start(plan(vec![vec![step(
+        on,
+        "restart",
+        StepCondition::Nothing,
+    )]]));
+    let cooled_at = store.world.group("g").cooldowns[0].until;
+    store.world.advance(29_000);
+    assert_eq!(
+        (store.orders(), store.world.plan().wake_at),
+        (vec![], Some(cooled_at))
+    );
+    store.world.advance(1_000);
+    assert_eq!(store.orders().len(), 1);
+}

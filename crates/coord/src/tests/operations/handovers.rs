@@ -177,3 +177,42 @@ fn unhealthy_follower_is_taken_only_after_it_has_missed_a_round() {
     store.world.advance(plain().prepare_deadline_ms);
     assert_eq!(store.order().1.step, 0);
 }
+
+#[test]
+fn silent_followers_delay_one_handover_until_the_deadline_and_hold_the_next_back() {
+    for answers in [1, 2] {
+        let mut store = Store::with_freshest(None);
+        let deadline_ms = store.world.group("f").spec.prepare_deadline_ms;
+        let number = store.release_for_step(true);
+        (0..answers).for_each(|at| store.answer(at, 9));
+        store.world.check("f", Phase::Polling, None);
+        store.world.advance(deadline_ms);
+        let leader = store.nodes[answers - 1];
+        store.world.check("f", Phase::Active, Some(leader));
+        store
+            .command(OperationCommand::Exclude(number, node("n1")))
+            .unwrap();
+        store.world.advance(60_000);
+        let (group, to, mode) = (group("f"), None, TransferMode::Handover);
+        store
+            .world
+            .apply(Command::Transfer { group, to, mode })
+            .unwrap();
+        store.world.advance(5_000);
+        store.world.check("f", Phase::Active, Some(leader));
+    }
+}
+
+#[test]
+fn poll_waits_for_a_silent_leader_and_does_not_trust_one_that_answers_empty() {
+    for is_silent in [true, false] {
+        let mut store = Store::with_freshest(None);
+        store.release_for_step(true);
+        store.answer(1, 5);
+        if !is_silent {
+            store.answer(0, 0);
+        }
+        store.world.advance(60_000);
+        store.world.check("f", Phase::Polling, None);
+    }
+}

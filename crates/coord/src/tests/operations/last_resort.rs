@@ -192,18 +192,78 @@ fn step_hands_over_to_no_unhealthy_node_even_if_its_own_is_unhealthy() {
 }
 
 #[test]
-fn leader_returns_if_its_successors_fail_while_it_stops_even_if_it_is_cordoned() {
-    for admission in [NodeAdmission::Open, NodeAdmission::Cordoned] {
+fn leader_returns_if_its_successors_fail_while_it_stops_whatever_becomes_of_the_step() {
+    let admissions = [
+        NodeAdmission::Open,
+        NodeAdmission::Cordoned,
+        NodeAdmission::Draining,
+    ];
+    let conditions = [StepCondition::Drained, StepCondition::Follows(group("a"))];
+    let orders = [
+        OperationOrder::Resume,
+        OperationOrder::Pause,
+        OperationOrder::Abort,
+    ];
+    for (admission, after) in admissions
+        .iter()
+        .flat_map(|it| conditions.clone().map(|after| (*it, after)))
+    {
+        for (order, is_killed) in orders.iter().flat_map(|it| [(*it, false), (*it, true)]) {
+            let mut store = Store::new();
+            let on = StepPlace::Node(node("n1"));
+            done(&store.world.apply(Command::AdmitNode {
+                node: node("n1"),
+                admission,
+            }));
+            let number = store.start(plan(vec![vec![step(on, "restart", after.clone())]]));
+            store
+                .world
+                .check("a", Phase::Draining, Some(store.nodes[0]));
+            (1..3).for_each(|at| store.set_health(at, NodeHealth::Failing("down".into())));
+            if is_killed {
+                store.world.expire(&store.nodes[1..]);
+            }
+            store.steer(number, order).unwrap();
+            store.world.release(store.nodes[0], "a", None);
+            store.world.advance(5_000);
+            store.check_leader(store.nodes[0]);
+        }
+    }
+}
+
+#[test]
+fn last_leader_goes_before_unhealthy_nodes() {
+    let mut store = Store::new();
+    (1..3).for_each(|at| store.set_health(at, NodeHealth::Failing("empty".into())));
+    store.world.release(store.nodes[0], "a", None);
+    store.check_leader(store.nodes[0]);
+}
+
+#[test]
+fn neither_a_priority_nor_a_drain_moves_a_group_to_a_less_healthy_node() {
+    for is_drain in [false, true] {
         let mut store = Store::new();
-        let node = node("n1");
-        done(&store.world.apply(Command::AdmitNode { node, admission }));
-        store.start(plan(vec![vec![restart("n1")]]));
+        if is_drain {
+            let (node, admission) = (node("n1"), NodeAdmission::Draining);
+            store
+                .world
+                .apply(Command::AdmitNode { node, admission })
+                .unwrap();
+        } else {
+            store.world.contend_at(store.nodes[1], "a", 9);
+            store.world.advance(5_000);
+        }
         store
             .world
             .check("a", Phase::Draining, Some(store.nodes[0]));
-        (1..3).for_each(|at| store.set_health(at, NodeHealth::Failing("down".into())));
+        (1..3).for_each(|at| store.set_health(at, NodeHealth::Failing("empty".into())));
         store.world.release(store.nodes[0], "a", None);
+        store.world.advance(60_000);
         store.check_leader(store.nodes[0]);
+        store.set_health(1, NodeHealth::Passing);
+        store.world.advance(5_000);
+        store.hand_over();
+        store.check_leader(store.nodes[1]);
     }
 }
 
