@@ -57,6 +57,14 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
             None if group.tenure.is_none() && state.awaits_split(group) => {
                 "it waits for the split to finish".to_owned()
             }
+            Some(coord::Exclusion::Outranked { .. } | coord::Exclusion::HolderStays { .. })
+                if matches!(
+                    state.outage_of(&other.node),
+                    Some(coord::Outage::Unhealthy(_))
+                ) =>
+            {
+                "its health command fails".to_owned()
+            }
             Some(exclusion) => excluded(exclusion, found.now),
             None => "it is about to be elected".to_owned(),
         };
