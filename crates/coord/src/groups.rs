@@ -17,6 +17,7 @@ pub(crate) mod map;
 mod orders;
 mod poll;
 pub(crate) mod rare;
+mod releases;
 mod report;
 mod seats;
 pub(crate) mod set;

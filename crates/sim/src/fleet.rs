@@ -47,7 +47,7 @@ pub const EXPECTED: [&str; 14] = [
     "followers that lag",
     "followers that fail before a handover",
     "followers that fail without their agent",
-    "successors of well or drained hosts",
+    "successors of handovers",
     "cancels during a handover",
 ];
 

@@ -257,9 +257,9 @@ impl State {
             .then(|| self.bid_of(group, session, contender, node, false, last))
     }
 
-    /// Returns `usual` if it is well. Otherwise prefers a contender that only a step excludes, if
-    /// its condition is better or it was the last leader. `is_fresh` says whether a contender has
-    /// the newest data.
+    /// Returns `usual` if it is well. Otherwise prefers a healthier contender that only a step
+    /// excludes. If nobody is well, the leader that released returns. `is_fresh` says whether a
+    /// contender has the newest data.
     pub(super) fn or_last_resort(
         &self,
         group: &Group,
@@ -279,10 +279,18 @@ impl State {
             let may = has_room && !contender.withdrawing && self.is_last_resort(node, group);
             may.then(|| self.bid_for_its_data(group, *session))?
         });
-        let better = bids.filter(|bid| {
-            Some(bid.condition) > condition || group.holder_last.as_ref() == Some(&bid.node)
-        });
-        best(better.collect(), &group.key.name).or(usual)
+        let better = bids.filter(|bid| Some(bid.condition) > condition);
+        let other = best(better.collect(), &group.key.name).or(usual);
+        if other
+            .as_ref()
+            .is_some_and(|(bid, _)| bid.condition == Condition::Well)
+        {
+            return other;
+        }
+        let back = self
+            .bid_to_return(group)
+            .filter(|it| is_fresh(it.session) && self.is_spared(&it.node, group));
+        back.map(|bid| (bid, Criterion::Only)).or(other)
     }
 
     fn bid_of(

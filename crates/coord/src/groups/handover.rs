@@ -68,14 +68,15 @@ impl State {
         }
     }
 
-    /// Whether a group may pass from one node to another by a handover. Unless an order names it,
-    /// the successor is at least as well; for a step, it must be known to be well.
+    /// Whether a group may pass from one node to another by a handover. Nothing forces that, so the
+    /// successor must be well, unless an order names it.
     fn may_succeed(&self, group: &Group, from: &NodeName, successor: &Bid) -> bool {
-        let is_for_step = || self.is_drained_by_step(from) || self.is_barred(from, &group.key.name);
-        !self.knows_agent(&successor.node)
-            || successor.is_ordered()
-            || self.can_stand_in(&successor.node)
-            || !is_for_step() && self.condition_of(&successor.node) >= self.condition_of(from)
+        let node = &successor.node;
+        if !self.knows_agent(node) || successor.is_ordered() || self.can_stand_in(node) {
+            return true;
+        }
+        let is_for_step = self.is_drained_by_step(from) || self.is_barred(from, &group.key.name);
+        !is_for_step && self.condition_of(node) == Condition::Well
     }
 
     /// The best contender to which the holder may hand over.
@@ -88,15 +89,10 @@ impl State {
         best(bids, &group.key.name).map(|(bid, _)| bid)
     }
 
-    /// The holder that has just released, if its successor has failed meanwhile. It returns even if
-    /// its node is closed: unlike the others, it has all data.
+    /// The holder that has just released, if its successor has failed meanwhile.
     fn returning_holder(&self, group: &Group, successor: &Bid) -> Option<Bid> {
-        let from =
-            (group.holder_last.as_ref()).filter(|it| !self.may_succeed(group, it, successor))?;
-        let session = self.session(self.node(from)?.session?)?;
-        let contender = group.contenders.get(&session.key.id)?;
-        (!session.revoked && !contender.withdrawing)
-            .then(|| self.bid_for_its_data(group, session.key.id))?
+        let from = group.holder_last.as_ref()?;
+        (!self.may_succeed(group, from, successor)).then(|| self.bid_to_return(group))?
     }
 
     /// Whether a handover waits for a healthy successor.

@@ -214,6 +214,7 @@ impl State {
     ) {
         let now = self.cluster_time;
         self.note_voters(id);
+        self.note_release(id, cause);
         let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);

@@ -2,8 +2,8 @@
 //! data (docs/groups.md#who-must-answer-a-poll).
 
 use quorate_types::{
-    Cause, DataPosition, ElectionPolicy, FencingToken, Member, NodeAdmission, NodeName, Phase,
-    PollAnswer, ReplicaSet, Revision, SessionId,
+    DataPosition, ElectionPolicy, FencingToken, Member, NodeAdmission, NodeName, Phase, PollAnswer,
+    ReplicaSet, Revision, SessionId,
 };
 
 use super::elect::{Bid, best};
@@ -180,6 +180,7 @@ impl Tally {
         &self,
         group: &Group,
         memory: Option<&PollMemory>,
+        released_by: Option<SessionId>,
         voters: &[NodeName],
         spare: usize,
     ) -> Result<(), PollBlock> {
@@ -202,10 +203,6 @@ impl Tally {
         let counted: Vec<_> = self.answers.iter().filter(counts).collect();
         // A leader that has released has all acknowledged writes while its session lasts. Without
         // this rule, one silent follower would turn a handover into an outage.
-        let last = (group.history.iter().rev()).find(|it| it.activated_at.is_some());
-        let released_by = last
-            .filter(|it| it.cause == Cause::Released)
-            .and_then(|it| it.holder);
         if named.is_none()
             && self.is_overdue
             && counted.iter().any(|it| Some(it.session) == released_by)
@@ -299,7 +296,8 @@ impl State {
         let mut released = group.required.map(|it| it.0);
         match self.electorate(group) {
             Electorate::Nodes { voters, spare } => {
-                tally.count_nodes(group, self.poll_memory(group.id), &voters, spare)?;
+                let (memory, released_by) = (self.poll_memory(group.id), self.released_by(group));
+                tally.count_nodes(group, memory, released_by, &voters, spare)?;
                 tally.check_comparable()?;
             }
             Electorate::Unknown => return Err(PollBlock::NewAtSnapshot),

@@ -43,6 +43,8 @@ pub(super) struct PollMemory {
     pub(super) has_seen_data: bool,
     /// Whether a node ever gave a full answer, which can have a token.
     pub(super) has_tokens: bool,
+    /// The last leader's session, if it released in good order.
+    pub(super) released_by: Option<SessionId>,
     /// Contenders for which the last poll that elected somebody waited until its deadline.
     pub(super) silent: Vec<SessionId>,
     /// When the last voter whose place a newcomer took was seen.
@@ -123,10 +125,12 @@ impl State {
         if !voters().any(|it| self.knows_agent(it)) {
             return false;
         }
-        // The leader's own state does not count: if it is down, the group has no leader to lose.
+        // An unhealthy leader may still serve, and yet give no position. A step that works on the
+        // leader is no reason to keep it.
         let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
-        let answers = |it: &NodeName| {
-            Some(it) == leader || self.condition_of(it) == Condition::Well && !self.is_taken(it)
+        let answers = |it: &NodeName| match Some(it) == leader {
+            true => !self.fails_health(it),
+            false => self.condition_of(it) == Condition::Well && !self.is_taken(it),
         };
         let needed = match group.spec.policy {
             ElectionPolicy::Freshest {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
+    GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
 };
 
 use super::{Operation, Step, StepPhase};
@@ -110,33 +110,27 @@ impl State {
         self.steps_draining(node).next().is_some()
     }
 
-    /// Whether a node that is closed to a group may lead it if no other is well. A compaction is
-    /// stopped for that.
+    /// Whether a node that only steps close to a group may lead it if no other is well. A
+    /// compaction is stopped for that.
     pub(crate) fn is_last_resort(&self, node: &Node, group: &Group) -> bool {
         let name = &node.spec.name;
-        // Whoever has closed a node, it gets back what its process has released in vain. The step
-        // that asked for the release may be over.
-        let has_released = || {
-            let session = node.session.and_then(|it| self.session(it));
-            group.holder_last.as_ref() == Some(name)
-                && group
-                    .predecessor
-                    .is_some_and(|it| it.outcome == Cause::Released)
-                && session.is_some_and(|it| it.key.created.0 <= group.token_last.0)
-        };
-        // A command may have wiped the node. Only a poll or its health can show that it has data.
-        let may_have_data =
-            || self.is_polled(group) || self.passes_health(name) || !self.is_taken(name);
         match node.admission {
-            _ if !self.has_planners() || self.has_old_session(name) => false,
-            NodeAdmission::Open => self.is_barred(name, &group.key.name),
+            _ if !self.has_planners() => false,
+            NodeAdmission::Open => {
+                self.is_barred(name, &group.key.name) && !self.has_old_session(name)
+            }
             _ => {
-                (self.steps_draining(name).any(Step::has_closed_node)
-                    || self.knows_agent(name) && has_released())
-                    && !self.is_restarting(name)
-                    && may_have_data()
+                self.steps_draining(name).any(Step::has_closed_node) && self.is_spared(name, group)
             }
         }
+    }
+
+    /// Whether no step's command can have killed or wiped a node unnoticed. Only a poll or its
+    /// health can show that it still has data.
+    pub(crate) fn is_spared(&self, node: &NodeName, group: &Group) -> bool {
+        !self.has_old_session(node)
+            && !self.is_restarting(node)
+            && (self.is_polled(group) || self.passes_health(node) || !self.is_taken(node))
     }
 
     /// Ends the drain of a step's node, if the step began it.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use quorate_coord::{Command, NodeSpec, OperationCommand, Reply, State};
 use quorate_types::{
-    ClusterTime, ContenderSpec, ContractVersion, NodeAdmission, NodeHealth, NodeName,
-    OperationNumber, Part, Phase, Position, Report, SessionKey, StepOrder, StepOutcome, Term,
+    ClusterTime, ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Part,
+    Phase, Position, Report, SessionKey, StepOrder, StepOutcome, Term,
 };
 
 use super::{TICK_MS, TTL_MS, World, broken, groups};
@@ -46,8 +46,6 @@ pub(super) struct Host {
     session: Option<SessionKey>,
     agent: Option<Agent>,
     agent_down_until_ms: u64,
-    /// When a command last ended there.
-    touched_ms: u64,
     pub(super) is_gone: bool,
     /// The steps whose effect is on its disk.
     pub(super) effects: BTreeSet<(OperationNumber, u32)>,
@@ -64,7 +62,6 @@ impl Host {
             session: None,
             agent: None,
             agent_down_until_ms: 0,
-            touched_ms: 0,
             is_gone: false,
             effects: BTreeSet::new(),
         }
@@ -155,7 +152,7 @@ impl World {
     }
 
     /// Where sessions never end, nothing forces a leader out. So a host that is down must not take
-    /// the place of one that is well, nor of any that a step has drained.
+    /// its place.
     pub(super) fn check_successor(&mut self, before: &State) -> Verdict {
         let holder = |state: &State| state.group(&groups()[0])?.holder();
         let host = |session| {
@@ -167,20 +164,12 @@ impl World {
         let (Some(from), Some(to)) = (old.and(host(old)), new.and(host(new))) else {
             return Ok(());
         };
-        let was_drained =
-            (before.node(&from.name)).is_some_and(|it| it.admission == NodeAdmission::Draining);
-        let is_well = from.down.is_none()
-            && from
-                .agent
-                .as_ref()
-                .is_some_and(|it| it.offered == Some(NodeHealth::Passing))
-            && from.touched_ms + 2 * TTL_MS < self.now_ms;
-        if self.has_sidecars && old != new && (was_drained || is_well) {
+        if self.has_sidecars && old != new {
             if to.down.is_some() {
                 let what = format!("{} hands over to {}, which is down", from.name, to.name);
                 return broken("steps_leave_a_leader", what);
             }
-            self.count("successors of well or drained hosts");
+            self.count("successors of handovers");
         }
         Ok(())
     }
@@ -420,7 +409,6 @@ impl World {
     }
 
     fn end_command(&mut self, at: usize, session: SessionKey, order: &StepOrder) {
-        self.hosts[at].touched_ms = self.now_ms;
         let step = (order.operation, order.step);
         let outcome = if self.strikes(10) {
             StepOutcome::Failed("no".into())

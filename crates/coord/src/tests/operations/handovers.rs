@@ -64,9 +64,9 @@ impl Store {
 
 #[test]
 fn leader_keeps_a_group_whose_poll_would_lack_an_answer() {
-    for answers_min in [None, Some(3), Some(2)] {
+    for (answers_min, unhealthy) in [(None, 2), (Some(3), 2), (Some(2), 2), (None, 0)] {
         let mut store = Store::with_freshest(answers_min);
-        store.set_health(2, NodeHealth::Failing("down".into()));
+        store.set_health(unhealthy, NodeHealth::Failing("down".into()));
         store.start(plan(vec![vec![restart("n1")]]));
         let admission = store.world.state.node(&node("n1")).unwrap().admission;
         assert_eq!(admission, NodeAdmission::Open);
@@ -184,6 +184,8 @@ fn silent_followers_delay_one_handover_until_the_deadline_and_hold_the_next_back
         let mut store = Store::with_freshest(None);
         let deadline_ms = store.world.group("f").spec.prepare_deadline_ms;
         let number = store.release_for_step(true);
+        // Rounds without any answer do not end the trust in the leader.
+        (0..20).for_each(|_| store.world.advance(deadline_ms));
         (0..answers).for_each(|at| store.answer(at, 9));
         store.world.check("f", Phase::Polling, None);
         store.world.advance(deadline_ms);

@@ -232,15 +232,17 @@ fn leader_returns_if_its_successors_fail_while_it_stops_whatever_becomes_of_the_
 }
 
 #[test]
-fn last_leader_goes_before_unhealthy_nodes() {
-    let mut store = Store::new();
-    (1..3).for_each(|at| store.set_health(at, NodeHealth::Failing("empty".into())));
-    store.world.release(store.nodes[0], "a", None);
-    store.check_leader(store.nodes[0]);
+fn leader_that_released_goes_before_unhealthy_nodes_even_if_it_is_one() {
+    for first in [0, 1] {
+        let mut store = Store::new();
+        (first..3).for_each(|at| store.set_health(at, NodeHealth::Failing("empty".into())));
+        store.world.release(store.nodes[0], "a", None);
+        store.check_leader(store.nodes[0]);
+    }
 }
 
 #[test]
-fn neither_a_priority_nor_a_drain_moves_a_group_to_a_less_healthy_node() {
+fn neither_a_priority_nor_a_drain_moves_a_group_to_an_unhealthy_node() {
     for is_drain in [false, true] {
         let mut store = Store::new();
         if is_drain {
@@ -258,6 +260,7 @@ fn neither_a_priority_nor_a_drain_moves_a_group_to_a_less_healthy_node() {
             .check("a", Phase::Draining, Some(store.nodes[0]));
         (1..3).for_each(|at| store.set_health(at, NodeHealth::Failing("empty".into())));
         store.world.release(store.nodes[0], "a", None);
+        store.set_health(0, NodeHealth::Failing("slow".into()));
         store.world.advance(60_000);
         store.check_leader(store.nodes[0]);
         store.set_health(1, NodeHealth::Passing);

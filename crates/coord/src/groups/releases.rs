@@ -1,0 +1,42 @@
+//! The leader that has released a group. It has all acknowledged writes while its session lasts, so
+//! it is the way back from a handover that fails.
+
+use quorate_types::{Cause, Phase, SessionId};
+
+use super::GroupId;
+use super::elect::Bid;
+use super::group::Group;
+use crate::state::State;
+
+impl State {
+    /// Call it before a tenure ends. Only polls and nodes with agents need the record.
+    pub(super) fn note_release(&mut self, id: GroupId, cause: Cause) {
+        let group = self.by_id(id);
+        let Some(tenure) = group.tenure.as_ref().filter(|it| it.activated_at.is_some()) else {
+            return;
+        };
+        let is_needed = self.poll_memory(id).is_some()
+            || (tenure.node.as_ref()).is_some_and(|it| self.knows_agent(it));
+        // A leader that withdraws or is deposed may have lost its data.
+        let is_sound =
+            cause == Cause::Released && group.phase != Phase::Revoking && !group.holder_withdraws();
+        let released_by = tenure.holder.filter(|_| is_sound);
+        if is_needed {
+            self.poll_memory_mut(id).released_by = released_by;
+        }
+    }
+
+    /// The session that released a group in good order, unless another has led since.
+    pub(super) fn released_by(&self, group: &Group) -> Option<SessionId> {
+        group.holder_last.as_ref()?;
+        self.poll_memory(group.id)?.released_by
+    }
+
+    /// Its bid, even if its node is closed or full, if an agent looks after that node.
+    pub(super) fn bid_to_return(&self, group: &Group) -> Option<Bid> {
+        let session = self.released_by(group)?;
+        let may_lead =
+            !self.session(session)?.revoked && !group.contenders.get(&session)?.withdrawing;
+        (self.bid_for_its_data(group, session)).filter(|it| may_lead && self.knows_agent(&it.node))
+    }
+}
