@@ -127,7 +127,7 @@ impl Best {
         }
         let heir =
             earlier.and_then(|group| after.node(&group.tenure.as_ref()?.successor.as_ref()?.node));
-        let has_returned = group.holder_last.as_ref() == Some(winner);
+        let has_returned = earlier.and_then(|it| it.holder()) == held.holder;
         if has_returned && heir.is_some_and(|it| history.may_be_down(after, it)) {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 //! its node is not cordoned or drained, has the required labels, and stays within its limits
 //! (guarantee 9; `proto/quorate/v1/group.proto`).
 //! From feature level 3 on, a poll's highest answer is a floor, and may put a closed node first.
-//! A closed node may also get back what it has released, if its successor fails.
+//! A closed or full node may also get back what it has released, if its successor fails.
 //!
 //! This keeps its own record of nodes, admissions and groups, from the commands in the log. It uses
 //! none of the state's rules.
@@ -214,8 +214,9 @@ impl Eligible {
                         && self.released.get(group) == Some(&holder);
                     let verdict = self.on_chosen(group, holder, is_needed || returns);
                     // Fresher data come before limits, unless everything was handed over.
-                    if *from == Phase::Vacant
-                        || has_complete_release(entry, &tenure.key) && !is_needed
+                    if !returns
+                        && (*from == Phase::Vacant
+                            || has_complete_release(entry, &tenure.key) && !is_needed)
                     {
                         self.within_limits(group, holder, prepares)?;
                     }
