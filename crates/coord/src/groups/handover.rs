@@ -95,6 +95,19 @@ impl State {
         (!self.may_succeed(group, from, successor)).then(|| self.bid_to_return(group))?
     }
 
+    /// Whether an election would find a node in better condition than a successor.
+    fn has_healthier_than(&self, group: &Group, successor: &Bid) -> bool {
+        let elect = || {
+            self.or_last_resort(
+                group,
+                self.choose(group, group.spec.readiness, None),
+                |_| true,
+            )
+        };
+        successor.condition < Condition::Well
+            && elect().is_some_and(|(bid, _)| bid.condition > successor.condition)
+    }
+
     /// Whether a handover waits for a healthy successor.
     #[must_use]
     pub fn awaits_healthy_successor(&self, group: &Group) -> bool {
@@ -342,6 +355,8 @@ impl State {
             return false;
         };
         let (bid, criterion, prepares) = match self.returning_holder(group, &bid) {
+            // A successor that must reach a position proves that it has the data.
+            None if !has_position && self.has_healthier_than(group, &bid) => return false,
             None => (bid, Criterion::Succession, prepares),
             Some(_) if self.is_polled(group) => return false,
             Some(back) => (back, Criterion::Only, group.spec.readiness),

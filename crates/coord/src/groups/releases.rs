@@ -1,7 +1,7 @@
 //! The leader that has released a group. It has all acknowledged writes while its session lasts, so
 //! it is the way back from a handover that fails.
 
-use quorate_types::{Cause, Phase, SessionId};
+use quorate_types::{Cause, SessionId};
 
 use super::GroupId;
 use super::elect::Bid;
@@ -9,17 +9,21 @@ use super::group::Group;
 use crate::state::State;
 
 impl State {
-    /// Call it before a tenure ends. Only polls and nodes with agents need the record.
+    /// Call it before a tenure ends. Only polls and groups with agents need the record.
     pub(super) fn note_release(&mut self, id: GroupId, cause: Cause) {
         let group = self.by_id(id);
         let Some(tenure) = group.tenure.as_ref().filter(|it| it.activated_at.is_some()) else {
             return;
         };
-        let is_needed = self.poll_memory(id).is_some()
-            || (tenure.node.as_ref()).is_some_and(|it| self.knows_agent(it));
-        // A leader that withdraws or is deposed may have lost its data.
-        let is_sound =
-            cause == Cause::Released && group.phase != Phase::Revoking && !group.holder_withdraws();
+        let is_needed = self.poll_memory(id).is_some() || self.has_agents(group);
+        // A leader that withdraws or is deposed may have lost its data. One that is only slow, or
+        // forced out by an operator, has not.
+        let is_sound = cause == Cause::Released
+            && matches!(
+                tenure.revoked_for,
+                None | Some(Cause::Overdue | Cause::Ordered)
+            )
+            && !group.holder_withdraws();
         let released_by = tenure.holder.filter(|_| is_sound);
         if is_needed {
             self.poll_memory_mut(id).released_by = released_by;
@@ -32,11 +36,16 @@ impl State {
         self.poll_memory(group.id)?.released_by
     }
 
-    /// Its bid, even if its node is closed or full, if an agent looks after that node.
+    /// Its bid, even if its node is closed or full, in a group with agents.
     pub(super) fn bid_to_return(&self, group: &Group) -> Option<Bid> {
         let session = self.released_by(group)?;
         let may_lead =
             !self.session(session)?.revoked && !group.contenders.get(&session)?.withdrawing;
-        (self.bid_for_its_data(group, session)).filter(|it| may_lead && self.knows_agent(&it.node))
+        (self.bid_for_its_data(group, session)).filter(|_| may_lead && self.has_agents(group))
+    }
+
+    fn has_agents(&self, group: &Group) -> bool {
+        self.known_agents().next().is_some()
+            && self.contending_nodes(group).any(|it| self.knows_agent(it))
     }
 }

@@ -218,3 +218,18 @@ fn poll_waits_for_a_silent_leader_and_does_not_trust_one_that_answers_empty() {
         store.world.check("f", Phase::Polling, None);
     }
 }
+
+#[test]
+fn silent_follower_is_passed_over_after_a_forced_transfer_too() {
+    let mut store = Store::with_freshest(None);
+    let (group, to, mode) = (group("f"), None, TransferMode::Force);
+    store
+        .world
+        .apply(Command::Transfer { group, to, mode })
+        .unwrap();
+    store.world.release(store.nodes[0], "f", None);
+    (0..2).for_each(|at| store.answer(at, 9));
+    let deadline_ms = store.world.group("f").spec.prepare_deadline_ms;
+    store.world.advance(deadline_ms);
+    assert_eq!(store.world.group("f").phase, Phase::Active);
+}

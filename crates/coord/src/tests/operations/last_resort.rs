@@ -1,6 +1,6 @@
 //! A step closes its node to elections, but leaves no group vacant for that.
 
-use quorate_types::{GroupSpec, NodeHealth, Position, Report};
+use quorate_types::{GroupSpec, NodeHealth, OverduePolicy, Position, Report};
 
 use super::*;
 
@@ -282,4 +282,57 @@ fn session_that_a_step_may_have_killed_stays_in_doubt_after_the_operation() {
     store.world.advance(5_000);
     store.hand_over();
     store.check_leader(store.nodes[0]);
+}
+
+#[test]
+fn leader_that_withdraws_leaves_the_group_to_a_healthy_last_resort() {
+    let mut store = Store::new();
+    store.set_health(2, NodeHealth::Passing);
+    let mut once = plan(vec![vec![restart("n3")]]);
+    once.limits.tries = 1;
+    store.start(once);
+    store.fail();
+    store.world.advance(60_000);
+    store.set_health(1, NodeHealth::Failing("empty".into()));
+    let (session, groups) = (store.nodes[0], vec![group("a")]);
+    store
+        .world
+        .apply(Command::Withdraw { session, groups })
+        .unwrap();
+    store.world.release(session, "a", None);
+    store.check_leader(store.nodes[2]);
+}
+
+#[test]
+fn drained_leader_returns_although_it_was_overdue_or_has_no_agent() {
+    for is_overdue in [true, false] {
+        let mut store = Store::new();
+        let spec = GroupSpec {
+            handover_overdue: OverduePolicy::Revoke,
+            ..plain()
+        };
+        let deadline_ms = spec.handover_deadline_ms;
+        store.world.create("g", spec);
+        for session in store.nodes.clone() {
+            store.world.contend(session, "g");
+        }
+        if !is_overdue {
+            store.world.expire(&store.agents[..1]);
+            store.command(OperationCommand::Forget(node("n1"))).unwrap();
+        }
+        let (node, admission) = (node("n1"), NodeAdmission::Draining);
+        store
+            .world
+            .apply(Command::AdmitNode { node, admission })
+            .unwrap();
+        (1..3).for_each(|at| store.set_health(at, NodeHealth::Failing("empty".into())));
+        if is_overdue {
+            store.world.advance(deadline_ms);
+            store
+                .world
+                .check("g", Phase::Revoking, Some(store.nodes[0]));
+        }
+        store.world.release(store.nodes[0], "g", None);
+        store.world.check("g", Phase::Active, Some(store.nodes[0]));
+    }
 }
