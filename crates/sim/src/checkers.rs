@@ -57,7 +57,6 @@ pub mod sessions_never_expire_early;
 pub mod snapshots_equal_log;
 pub mod stalled_leaders_hand_over;
 pub mod state_digests_agree;
-pub mod step_history;
 pub mod steps_run_once;
 pub mod tenures_are_recorded;
 pub mod timing_adapts;
@@ -123,7 +122,7 @@ pub struct Checkers {
     /// Guarantee 9, for eligibility.
     pub eligible: elected_may_lead::Eligible,
     /// Which nodes the checkers of elections excuse.
-    pub history: step_history::StepHistory,
+    pub history: crate::step_history::StepHistory,
     /// The lifecycle, for preferences among contenders.
     pub best: best_contender_leads::Best,
     /// Guarantee 9, entry by entry.

@@ -42,6 +42,7 @@ pub mod setup;
 mod shard_polls;
 pub mod shrink;
 pub mod stats;
+pub mod step_history;
 pub mod stores;
 pub mod stream;
 pub mod summary;

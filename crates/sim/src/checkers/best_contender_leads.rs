@@ -13,8 +13,8 @@ use quorate_coord::{Criterion, Event, Group, Node, State, TenureOf};
 use quorate_replica::AppliedEntry;
 use quorate_types::{Cause, GroupKey, NodeAdmission, NodeName, Phase, SessionId};
 
-use super::step_history::StepHistory;
 use super::{Verdict, Violation};
+use crate::step_history::StepHistory;
 
 /// Counts of what was checked.
 #[derive(Debug, Default)]

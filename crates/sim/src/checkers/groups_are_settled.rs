@@ -10,8 +10,8 @@ use quorate_types::{
 };
 
 use super::best_contender_leads::{eligible, surely_electable};
-use super::step_history::StepHistory;
 use super::{Verdict, Violation};
+use crate::step_history::StepHistory;
 
 /// Counts of what was checked.
 #[derive(Debug, Default)]

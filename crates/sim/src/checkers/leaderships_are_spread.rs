@@ -11,8 +11,8 @@ use quorate_types::{Cause, DirectiveKind, GroupKey, GroupName, NodeAdmission, Ph
 
 use super::best_contender_leads::surely_electable;
 use super::groups_are_settled::may_await_answers;
-use super::step_history::StepHistory;
 use super::{Verdict, Violation};
+use crate::step_history::StepHistory;
 
 /// Counts of what was checked.
 #[derive(Debug, Default)]

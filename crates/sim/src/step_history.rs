@@ -83,13 +83,13 @@ impl StepHistory {
     }
 
     /// Whether a step's command may have killed the process that has the node's session.
-    pub(super) fn may_have_killed(&self, node: &Node) -> bool {
+    pub(crate) fn may_have_killed(&self, node: &Node) -> bool {
         node.session.is_some_and(|it| self.exposed.contains(&it))
     }
 
     /// Whether a step may refuse to hand over to a node: one may have stopped it, or it has
     /// restarted. How long it must run after that is the fleet's to check.
-    pub(super) fn may_be_down(&self, state: &State, node: &Node) -> bool {
+    pub(crate) fn may_be_down(&self, state: &State, node: &Node) -> bool {
         let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
         self.may_have_killed(node)
             || self.restarted.contains(&node.spec.name)
@@ -99,11 +99,11 @@ impl StepHistory {
             })
     }
 
-    pub(super) fn has_silent_contender(&self, group: &Group) -> bool {
+    pub(crate) fn has_silent_contender(&self, group: &Group) -> bool {
         (group.contenders.keys()).any(|it| self.silent.contains(&(group.key.clone(), *it)))
     }
 
-    pub(super) fn has_contended(&self, group: &Group, node: &NodeName) -> bool {
+    pub(crate) fn has_contended(&self, group: &Group, node: &NodeName) -> bool {
         self.contended.contains(&(group.key.clone(), node.clone()))
     }
 }
