@@ -190,7 +190,7 @@ impl Roster {
             if until <= now {
                 dialled.remove(&id);
                 self.peers.remove(id);
-                // Nobody asks it again, so its answer must not be awaited.
+                // A removed peer is not dialled again, so probation must not wait for it.
                 self.introduction.probation.note(id, false);
                 tracing::info!(peer = id.0, "no longer connecting to a removed member");
             }

@@ -13,7 +13,7 @@ pub struct StepHistory {
     exposed: BTreeSet<SessionId>,
     /// Nodes that have lost a session while their agent was known.
     restarted: BTreeSet<NodeName>,
-    /// Sessions that have let the deadline of a group's poll pass.
+    /// Sessions that did not answer a group's poll by its deadline.
     silent: BTreeSet<(GroupKey, SessionId)>,
     /// Who has ever contended where. A poll may need a node that a step has stopped.
     contended: BTreeSet<(GroupKey, NodeName)>,

@@ -93,7 +93,7 @@ fn clean(words: &str) -> Stats {
 #[test]
 fn no_checker_is_idle_and_the_whole_table_is_met() {
     let mut stats = clean("--seeds 30..190");
-    // Few seeds make a server ask for longer timeouts.
+    // Covers a server that asks for longer timeouts, which the seeds above do not.
     stats += &clean("--seeds 240..241");
     // Without this option, the membership seldom changes.
     stats += &clean("--seeds 0..6 --replicas 3 --members");

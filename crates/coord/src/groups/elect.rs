@@ -82,9 +82,9 @@ pub(crate) struct Bid {
     /// Computed when all else is equal.
     hash: OnceCell<u64>,
     ordered: bool,
-    /// Elected only if no other eligible contender is as well.
+    /// Loses to any other eligible contender in equal or better condition.
     pub(crate) last: bool,
-    /// Counts before all criteria but an order.
+    /// Compared before all other criteria. A node that an order names counts as `Well`.
     pub(crate) condition: Condition,
 }
 

@@ -9,7 +9,8 @@ use super::group::Group;
 use crate::state::State;
 
 impl State {
-    /// Call it before a tenure ends. Only polls and groups with agents need the record.
+    /// Records whether the leader released in good order. Call it just before its tenure ends.
+    /// Groups that neither poll nor have agents keep no record.
     pub(super) fn note_release(&mut self, id: GroupId, cause: Cause) {
         let group = self.by_id(id);
         let Some(tenure) = group.tenure.as_ref().filter(|it| it.activated_at.is_some()) else {
@@ -36,7 +37,8 @@ impl State {
         self.poll_memory(group.id)?.released_by
     }
 
-    /// Its bid, even if its node is closed or full, in a group with agents.
+    /// The bid of the session that released, even if its node is cordoned, drained or at its
+    /// limits. `None` in a group without agents.
     pub(super) fn bid_to_return(&self, group: &Group) -> Option<Bid> {
         let session = self.released_by(group)?;
         let may_lead =

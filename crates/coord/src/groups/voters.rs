@@ -45,7 +45,7 @@ pub(super) struct PollMemory {
     pub(super) has_tokens: bool,
     /// The last leader's session, if it released in good order.
     pub(super) released_by: Option<SessionId>,
-    /// Contenders for which the last poll that elected somebody waited until its deadline.
+    /// Contenders that had not answered when the last poll elected a leader at its deadline.
     pub(super) silent: Vec<SessionId>,
     /// When the last voter whose place a newcomer took was seen.
     displaced_at: Option<ClusterTime>,

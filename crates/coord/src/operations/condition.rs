@@ -11,7 +11,7 @@ pub(crate) enum Condition {
     Failing,
     /// The agent that ran its health command is away, or a step may have killed its process.
     Unknown,
-    /// Nothing speaks against it. So is each node without an agent.
+    /// No problem is known. This includes every node that never had an agent.
     Well,
 }
 
@@ -38,12 +38,13 @@ impl State {
         Some(&self.operations.known_agents.get(node)?.health)
     }
 
-    /// A failure stands while the agent is away.
+    /// Whether the last health check failed, even if the agent has left since.
     pub(crate) fn fails_health(&self, node: &NodeName) -> bool {
         matches!(self.last_health(node), Some(NodeHealth::Failing(_)))
     }
 
-    /// A pass ends with the agent's session: the host may have been rebooted and wiped.
+    /// Whether the last health check passed and its agent is still there. Without the agent, the
+    /// host may have been rebooted and wiped since.
     pub(super) fn passes_health(&self, node: &NodeName) -> bool {
         self.last_health(node) == Some(&NodeHealth::Passing)
             && self.operations.agents.contains_key(node)

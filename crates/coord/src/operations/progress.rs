@@ -38,7 +38,7 @@ pub struct StepRecord {
     pub(super) is_unsettled: bool,
     /// It has failed for good since its last order, and an operator has it tried again or undone.
     pub(super) had_failed: bool,
-    /// Its last attempt may yet take effect, so a passing health command shows nothing.
+    /// Its last attempt may yet take effect, so a passing health check does not free its node.
     pub(super) is_in_doubt: bool,
     pub(super) reported_at: ClusterTime,
     /// Its node was cordoned before the step drained it.

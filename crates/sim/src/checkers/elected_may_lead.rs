@@ -37,7 +37,7 @@ pub struct Eligible {
     admissions: BTreeMap<NodeName, NodeAdmission>,
     /// Nodes that an operation may have drained, which `admissions` does not show.
     operated: BTreeSet<NodeName>,
-    /// Whether an agent has come, from whose reports a handover can turn out to be in vain.
+    /// Whether any agent has registered. Only then can a leader return after its release.
     has_agents: bool,
     /// The session that released each group last, unless another has led since.
     released: BTreeMap<GroupKey, SessionId>,
