@@ -33,6 +33,7 @@ pub mod plant;
 mod poll_answers;
 pub mod rebuild;
 pub mod reference;
+mod released_by;
 mod releases;
 pub mod resource;
 pub mod restart;

@@ -244,4 +244,9 @@ fn a_node_whose_agent_is_away_is_planned_and_counted_until_it_is_excluded() {
         "{watched:?}"
     );
     assert_eq!(store.log().len(), 3);
+    let listed = store.cluster.run(&["op", "list"]).ok();
+    assert!(
+        listed.contains("2 of 3") && listed.contains("1 of 2"),
+        "{listed}"
+    );
 }

@@ -58,7 +58,7 @@ impl State {
             Some(bid) => self.start_drain(cx, id, Some(&bid), kind),
             // A holder that withdrew stops even without a successor; others keep leading.
             None if group.holder_withdraws() => self.start_drain(cx, id, None, kind),
-            None if self.awaits_healthy_successor(group) => {
+            None if self.has_eligible_follower(group) => {
                 self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
             }
             None => {
@@ -111,8 +111,11 @@ impl State {
     /// Whether a handover waits for a healthy successor.
     #[must_use]
     pub fn awaits_healthy_successor(&self, group: &Group) -> bool {
-        self.choose_successor(group).is_none()
-            && (self.choose(group, group.is_prepared_for(), group.holder())).is_some()
+        self.choose_successor(group).is_none() && self.has_eligible_follower(group)
+    }
+
+    fn has_eligible_follower(&self, group: &Group) -> bool {
+        !(self.bids(group, group.is_prepared_for(), group.holder())).is_empty()
     }
 
     /// The best contender whose priority is above the holder's, if it can take over.

@@ -22,7 +22,7 @@ impl fmt::Display for Outage<'_> {
 }
 
 impl State {
-    /// What each step of an operation waits for, given the current times.
+    /// What each step of an operation waits for or has left behind, given the current times.
     #[must_use]
     pub fn steps_wait_for(
         &self,
@@ -56,8 +56,18 @@ impl State {
             }),
             StepPhase::Waiting => match budget.admit(planned) {
                 Err(obstacle) => Some(explain_obstacle(obstacle, &budget)),
-                Ok(_) => (self.hold_of(operation, at, wall)).map(|it| explain_hold(it, step, now)),
+                Ok(node) => match self.hold_of(operation, at, wall) {
+                    Some(hold) => Some(explain_hold(hold, step, now)),
+                    None if step.record.was_put_off && !self.has_handed_over(&planned.after, node) => {
+                        Some("its node did not hand over what it leads; see `quorate why`".into())
+                    }
+                    None => None,
+                },
             },
+            StepPhase::Skipped if step.attempt > 0 && step.said.is_empty() => Some(match operation.undoes {
+                true => "its command was ordered, and may not be undone".into(),
+                false => "its command was ordered, and may have taken effect".into(),
+            }),
             _ => None,
         });
         waits.collect()

@@ -143,17 +143,17 @@ fn held_handover(state: &coord::State, group: &coord::Group) -> Option<String> {
     let waits =
         group.phase == Phase::Active && group.pending.is_some() && !group.holder_withdraws();
     let name = &group.key.name;
-    if state.poll_would_wait(group)
-        && let Some(node) = state.silent_contender(group)
-    {
+    let lacks_answers = state.poll_would_wait(group);
+    if lacks_answers && let Some(node) = state.silent_contender(group) {
         Some(format!(
             "handovers wait: `{node}` did not answer the last poll. Mend it and restart it, or use \
              `quorate group transfer {name} --force`"
         ))
-    } else if waits && state.poll_would_wait(group) {
+    } else if waits && lacks_answers {
         Some(format!(
             "the handover waits: a node that must answer the poll is away, unhealthy or in a step. \
-             See `quorate op agents`; `quorate group transfer {name} --force` does not wait"
+             See `quorate op agents`; `quorate group transfer {name} --force` polls at once, \
+             and may leave the group without a leader meanwhile"
         ))
     } else {
         (waits && state.awaits_healthy_successor(group)).then(|| {

@@ -56,12 +56,15 @@ fn step_views(version: &Version, number: OperationNumber, operation: &Operation)
     views.collect()
 }
 
+fn count(steps: usize) -> u32 {
+    u32::try_from(steps).unwrap_or(u32::MAX)
+}
+
 fn view(
     version: &Version,
     (number, operation): (OperationNumber, &Operation),
     each: bool,
 ) -> OperationView {
-    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     let steps = &operation.steps;
     let is_cancelled = operation.is_over && operation.progress.is_cancelled;
     OperationView {
@@ -97,12 +100,17 @@ fn detail(mut view: OperationView, operation: &Operation) -> OperationDetail {
         )
     });
     let progress = &operation.progress;
+    let succeeded = operation
+        .steps
+        .iter()
+        .filter(|it| it.phase == StepPhase::Done);
     OperationDetail::new(
         view,
         progress.pacing.clone(),
         operation.is_over,
         progress.is_cancelled,
-        u32::try_from(operation.steps_skipped()).unwrap_or(u32::MAX),
+        count(succeeded.count()),
+        count(operation.steps_skipped()),
         progress.excluded.iter().cloned().collect(),
         steps.collect(),
     )

@@ -143,7 +143,11 @@ impl Best {
                 continue;
             }
             self.checked += 1;
-            if earlier.is_some_and(|group| group.holder_last.as_ref() == Some(winner)) {
+            let held_last = |group: &Group| {
+                has_returned && group.phase.is_believed()
+                    || group.holder_last.as_ref() == Some(winner)
+            };
+            if earlier.is_some_and(held_last) {
                 let what = format!("{winner:?}, which held it last, though {session} was there");
                 return Err(violation(entry, key, &what));
             }

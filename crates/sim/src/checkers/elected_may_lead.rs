@@ -12,13 +12,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_coord::{Command, Envelope, Event, NodeSpec, Outcome, Reply, RequestKey};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    Cause, ClusterTime, DirectiveKind, GroupKey, GroupName, GroupSpec, NodeAdmission, NodeName,
-    Phase, Report, SessionId, TenureId,
+    ClusterTime, DirectiveKind, GroupKey, GroupName, GroupSpec, NodeAdmission, NodeName, Phase,
+    Report, SessionId, TenureId,
 };
 
 use super::polls_are_answered::has_complete_release;
 use super::{Verdict, Violation};
 use crate::poll_answers::Answers;
+use crate::released_by::ReleasedBy;
 
 /// A live session of a node.
 #[derive(Debug)]
@@ -39,8 +40,7 @@ pub struct Eligible {
     operated: BTreeSet<NodeName>,
     /// Whether any agent has registered. Only then can a leader return after its release.
     has_agents: bool,
-    /// The session that released each group last, unless another has led since.
-    released: BTreeMap<GroupKey, SessionId>,
+    released_by: ReleasedBy,
     specs: BTreeMap<GroupName, GroupSpec>,
     /// The contenders of each group, without those that withdrew.
     standing: BTreeMap<GroupName, BTreeSet<SessionId>>,
@@ -89,6 +89,7 @@ impl Eligible {
         for event in &entry.events {
             self.on_event(entry, event, command)?;
             self.answers.on_event(event);
+            self.released_by.on_event(event);
         }
         if has_effect && let Some(command) = command {
             self.answers.on_command(command);
@@ -198,7 +199,7 @@ impl Eligible {
                     from,
                     to,
                     tenure,
-                    cause,
+                    ..
                 },
                 _,
             ) => match (to, tenure.holder) {
@@ -211,7 +212,7 @@ impl Eligible {
                         && self.is_needed(entry, &tenure.key, holder, command)?;
                     let returns = self.has_floors
                         && self.has_agents
-                        && self.released.get(group) == Some(&holder);
+                        && self.released_by.session(group) == Some(holder);
                     let verdict = self.on_chosen(group, holder, is_needed || returns);
                     // Fresher data come before limits, unless everything was handed over.
                     if !returns
@@ -223,12 +224,7 @@ impl Eligible {
                     self.held.insert(group.clone(), (holder, prepares));
                     return verdict;
                 }
-                (Phase::Vacant, holder) => {
-                    if !matches!(from, Phase::Polling | Phase::Preparing) {
-                        self.released.remove(group);
-                        let holder = holder.filter(|_| *cause == Cause::Released);
-                        self.released.extend(holder.map(|it| (group.clone(), it)));
-                    }
+                (Phase::Vacant, _) => {
                     let successor = tenure.successor.as_ref().map(|it| &it.node);
                     for node in tenure.node.iter().chain(successor) {
                         self.note_cooling(entry, &group.name, node);
@@ -381,8 +377,8 @@ mod tests {
 
     use quorate_coord::{Tenure, TenureOf};
     use quorate_types::{
-        ClusterTime, ContractVersion, FencingToken, LogIndex, Principal, Revision, TenureNumber,
-        Term, TraceId, WallTime,
+        Cause, ClusterTime, ContractVersion, FencingToken, LogIndex, Principal, Revision,
+        TenureNumber, Term, TraceId, WallTime,
     };
     use quorate_types::{ContenderSpec, SessionKey};
 

@@ -1,18 +1,19 @@
 //! Under the freshest policy, a poll only elects after all contenders that were asked have
 //! answered, or as many as the policy names (protocol, section 4): a contender without an answer
 //! may have data that nobody else has. After a release at a known position, no answers are needed.
-//! From feature level 3 on, the answer of the session that released can replace those of all.
+//! From feature level 3 on, the answer of the session that released is enough at the deadline.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_coord::{Event, State};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    Cause, DirectiveKind, ElectionPolicy, FeatureLevel, GroupKey, Phase, Predecessor, SessionId,
+    Cause, ClusterTime, DirectiveKind, ElectionPolicy, FeatureLevel, Phase, Predecessor,
     SessionKey, TenureId,
 };
 
 use super::{Verdict, Violation};
+use crate::released_by::ReleasedBy;
 
 /// Which contenders were asked, and which answered.
 #[derive(Debug, Default)]
@@ -21,8 +22,8 @@ pub struct Polls {
     asked: BTreeMap<TenureId, BTreeSet<SessionKey>>,
     /// Contenders that sent an answer.
     answered: BTreeMap<TenureId, BTreeSet<SessionKey>>,
-    /// The session that led each group last, if it released.
-    released: BTreeMap<GroupKey, SessionId>,
+    deadlines: BTreeMap<TenureId, ClusterTime>,
+    released_by: ReleasedBy,
     /// How many elections were checked.
     pub checked: u64,
 }
@@ -45,7 +46,9 @@ impl Polls {
         for event in &entry.events {
             match event {
                 Event::Directive { session, directive } => match *directive.kind {
-                    DirectiveKind::Poll { .. } => {
+                    DirectiveKind::Poll { deadline_ms, .. } => {
+                        let deadline = entry.cluster_time.plus_ms(deadline_ms);
+                        self.deadlines.insert(directive.tenure.clone(), deadline);
                         let asked = self.asked.entry(directive.tenure.clone()).or_default();
                         asked.insert(*session);
                     }
@@ -70,7 +73,9 @@ impl Polls {
                     let asked = self.asked.remove(&tenure.key).unwrap_or_default();
                     let answered = self.answered.remove(&tenure.key).unwrap_or_default();
                     let group = state.group(&tenure.key.group);
+                    let deadline = self.deadlines.remove(&tenure.key);
                     let has_leader = state.feature_level() >= FeatureLevel(3)
+                        && deadline.is_some_and(|it| it <= entry.cluster_time)
                         && group.is_some_and(|it| {
                             !matches!(
                                 it.spec.policy,
@@ -79,8 +84,8 @@ impl Polls {
                                 }
                             )
                         })
-                        && (self.released.get(&tenure.key.group_key()))
-                            .is_some_and(|id| answered.iter().any(|it| it.id == *id));
+                        && (self.released_by.session(&tenure.key.group_key()))
+                            .is_some_and(|id| answered.iter().any(|it| it.id == id));
                     if *cause == Cause::Polled
                         && !has_leader
                         && let Some(needed) = needed(entry, &tenure.key, state, asked.len())
@@ -88,19 +93,9 @@ impl Polls {
                         self.on_elected(&tenure.key, &asked, &answered, needed)?;
                     }
                 }
-                Event::Transition {
-                    group,
-                    to: Phase::Vacant,
-                    cause,
-                    tenure,
-                    ..
-                } if tenure.activated_at.is_some() => {
-                    self.released.remove(group);
-                    let holder = tenure.holder.filter(|_| *cause == Cause::Released);
-                    self.released.extend(holder.map(|it| (group.clone(), it)));
-                }
                 _ => {}
             }
+            self.released_by.on_event(event);
         }
         Ok(())
     }
@@ -168,7 +163,7 @@ fn is_complete(predecessor: Predecessor) -> bool {
 mod tests {
     use super::*;
 
-    use quorate_types::{GroupName, Revision, TenureNumber};
+    use quorate_types::{GroupName, Revision, SessionId, TenureNumber};
 
     #[test]
     fn an_election_that_did_not_wait_for_an_answer_is_reported() {

@@ -139,6 +139,8 @@ extensible! {
         is_over: bool,
         /// Whether an operator cancelled it.
         is_cancelled: bool,
+        /// Steps that are done. An abort sets this to 0.
+        steps_succeeded: u32,
         /// Steps that were left out; while undoing, those of them that had run.
         steps_skipped: u32,
         /// Nodes that do not count against its budget.
@@ -199,6 +201,10 @@ impl From<OperationList> for OperationDetails {
                 pacing: OperationPacing::default(),
                 is_over: matches!(view.status, OperationStatus::Done | OperationStatus::Undone),
                 is_cancelled: false,
+                steps_succeeded: match view.status {
+                    OperationStatus::Undoing | OperationStatus::Undone => 0,
+                    _ => view.steps_done.saturating_sub(skipped),
+                },
                 steps_skipped: skipped * u32::from(view.status == OperationStatus::Done),
                 excluded: Vec::new(),
                 each: each.collect(),

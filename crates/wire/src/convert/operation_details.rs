@@ -226,6 +226,7 @@ both_ways!(
         pacing(it.pacing)?,
         it.is_over,
         it.is_cancelled,
+        it.steps_succeeded,
         it.steps_skipped,
         all(it.excluded, |name| node_name(&name))?,
         all(it.each, TryInto::try_into)?
@@ -235,6 +236,7 @@ both_ways!(
         pacing: Some(pacing_to(it.pacing)),
         is_over: it.is_over,
         is_cancelled: it.is_cancelled,
+        steps_succeeded: it.steps_succeeded,
         steps_skipped: it.steps_skipped,
         excluded: it.excluded.into_iter().map(Into::into).collect(),
         each: it.each.into_iter().map(Into::into).collect(),

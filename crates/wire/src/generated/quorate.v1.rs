@@ -1479,6 +1479,8 @@ pub struct OperationDetail {
     pub excluded: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(message, repeated, tag = "7")]
     pub each: ::prost::alloc::vec::Vec<StepDetail>,
+    #[prost(uint32, tag = "8")]
+    pub steps_succeeded: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StepDetail {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_client::api::{OperationDetail, OperationStatus, StepDetail, StepStatus};
+use quorate_client::api::{OperationDetail, StepDetail, StepStatus};
 use quorate_client::{NodeHealth, OperationNumber};
 
 use super::{find, place, words};
@@ -62,15 +62,11 @@ pub(super) async fn list(context: &Context) -> anyhow::Result<u8> {
         let mut table = Table::new(&headings);
         for operation in &found.operations {
             let view = &operation.view;
-            let done = match view.status {
-                OperationStatus::Undone => 0,
-                _ => view.steps_done - operation.steps_skipped,
-            };
             table.row([
                 view.number.to_string(),
                 view.title.clone(),
                 status(operation),
-                format!("{done} of {}", view.steps),
+                format!("{} of {}", operation.steps_succeeded, view.steps),
                 view.by.to_string(),
                 approvals::at(view.at_ms),
                 operation.steps_skipped.to_string(),

@@ -233,3 +233,12 @@ fn silent_follower_is_passed_over_after_a_forced_transfer_too() {
     store.world.advance(deadline_ms);
     assert_eq!(store.world.group("f").phase, Phase::Active);
 }
+
+#[test]
+fn paused_step_names_the_handover_that_did_not_happen() {
+    let mut store = Store::new();
+    let number = store.start(plan(vec![vec![restart("n1")]]));
+    store.steer(number, OperationOrder::Pause).unwrap();
+    assert_eq!(store.phases(number), [StepPhase::Waiting]);
+    assert!(store.waits(number, 0).contains("did not hand over"));
+}

@@ -97,3 +97,19 @@ fn plan_with_too_many_stages_or_too_long_names_is_refused() {
         assert!(store.world.apply(Command::StartOperation { plan }).is_err());
     }
 }
+
+#[test]
+fn cancelled_undo_says_which_steps_are_left_in_effect() {
+    let mut store = Store::new();
+    let number = store.start(plan(vec![vec![restart("n1")], vec![restart("n2")]]));
+    store.hand_over();
+    store.order();
+    store.steer(number, OperationOrder::Abort).unwrap();
+    for _ in 0..2 {
+        let _ = store.command(OperationCommand::Cancel(number));
+    }
+    assert_eq!(store.phases(number), [StepPhase::Skipped; 2]);
+    let said = store.world.state.steps_wait_for(number, Default::default());
+    assert!(said[0].as_ref().unwrap().contains("may not be undone"));
+    assert_eq!(said[1], None);
+}
