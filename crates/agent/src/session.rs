@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use quorate_client::api::{AgentView, ApiErrorKind};
 use quorate_client::{
-    Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, Session, SessionOptions,
-    StepOutcome,
+    Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, Revision, Session,
+    SessionOptions, StepOutcome,
 };
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{sleep, timeout};
@@ -51,7 +51,7 @@ pub(crate) struct Agent {
     pub(crate) session: Session,
     config: watch::Receiver<Arc<Config>>,
     /// What the servers surely know. The lock keeps an older result from overtaking a newer one.
-    offered: Mutex<Option<(AgentView, NodeHealth)>>,
+    offered: Mutex<Option<((AgentView, Revision), NodeHealth)>>,
 }
 
 /// Triggers a new health check if a step is dropped before it finishes.
@@ -73,6 +73,7 @@ impl Agent {
     async fn refresh(&self) -> Result<Option<FencingToken>, Error> {
         let mut offered = self.offered.lock().await;
         let config = Arc::clone(&self.config.borrow());
+        let service_start = *self.session.service_start().borrow();
         // A command that is being stopped, or cannot be, may still take the node down.
         let is_idle = Arc::strong_count(&self.running) == 1;
         let health = match &config.health {
@@ -94,9 +95,10 @@ impl Agent {
         let is_same = |old: &NodeHealth| {
             *old == health || fails(old) && fails(&health) && still_runs(old) == still_runs(&health)
         };
+        let about = (view, service_start);
         if offered
             .as_ref()
-            .is_some_and(|(old, was)| *old == view && is_same(was))
+            .is_some_and(|(old, was)| *old == about && is_same(was))
         {
             return Ok(None);
         }
@@ -109,9 +111,12 @@ impl Agent {
             }
             _ => {}
         }
-        let answer = self.session.offer_agent(&view, &health).await?;
+        let answer = self
+            .session
+            .offer_agent(&about.0, &health, service_start)
+            .await?;
         *offered =
-            (answer.is_health_known || health == NodeHealth::Unchecked).then_some((view, health));
+            (answer.is_health_known || health == NodeHealth::Unchecked).then_some((about, health));
         Ok(Some(FencingToken(answer.revision.0)))
     }
 
@@ -134,7 +139,10 @@ impl Agent {
         }
     }
 
-    async fn keep_offer_fresh(&self) -> Result<(), Error> {
+    async fn keep_offer_fresh(
+        &self,
+        mut service_start: watch::Receiver<Revision>,
+    ) -> Result<(), Error> {
         let mut config = self.config.clone();
         loop {
             let health = config.borrow().health.clone();
@@ -149,6 +157,7 @@ impl Agent {
                 () = self.interrupted.notified() => {}
                 () = sleep(interval) => {}
                 Ok(()) = config.changed() => {}
+                Ok(()) = service_start.changed() => {}
             }
             self.refresh().await?;
         }
@@ -185,7 +194,7 @@ impl Agent {
         });
         tokio::select! {
             ended = orders => ended,
-            ended = self.keep_offer_fresh() => ended,
+            ended = self.keep_offer_fresh(self.session.service_start()) => ended,
         }
     }
 

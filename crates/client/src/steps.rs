@@ -160,7 +160,8 @@ impl Session {
         F: Fn(StepOrder, StepProgress) -> Fut + Send,
         Fut: Future<Output = Result<(), String>> + Send + 'static,
     {
-        self.offer_agent(&agent, &NodeHealth::Unchecked).await?;
+        self.offer_agent(&agent, &NodeHealth::Unchecked, Revision::ZERO)
+            .await?;
         self.serve_orders(move |order, progress| {
             let handled = handler(order.order, progress);
             async {
@@ -173,8 +174,18 @@ impl Session {
         .await
     }
 
+    /// The revision at which the service on this agent's node last opened a session. It rises while
+    /// [`serve_orders`](Self::serve_orders) runs.
+    #[must_use]
+    pub fn service_start(&self) -> watch::Receiver<Revision> {
+        self.shared().service_start.subscribe()
+    }
+
     /// Offers to carry out steps on a node, for [`serve_orders`](Self::serve_orders). Call it again
     /// when the commands or the node's health change.
+    ///
+    /// A restart may have wiped the service, so a pass counts only for one of its sessions. Read
+    /// [`service_start`](Self::service_start) before the check, and check again when it changes.
     ///
     /// # Errors
     /// As for [`serve_steps`](Self::serve_steps).
@@ -182,12 +193,13 @@ impl Session {
         &self,
         agent: &AgentView,
         health: &NodeHealth,
+        service_start: Revision,
     ) -> Result<Offered, Error> {
         let (client, session) = (self.client(), self.key());
         let seq = self.shared().offers.fetch_add(1, Ordering::Relaxed);
         let offered = self
             .shared()
-            .until_answered(|| client.offer_agent(session, agent, health, seq));
+            .until_answered(|| client.offer_agent(session, agent, health, service_start, seq));
         let (done, is_health_known) = match offered.await {
             Err(error) if may_be_too_new(&error) => {
                 let offered = self
@@ -232,6 +244,10 @@ impl Session {
                     let is_late = self.is_node && self.shared().has_missed_orders(self.ttl());
                     serving.note_orders();
                     taking.set(take(taken.revision));
+                    let service_start = &self.shared().service_start;
+                    if *service_start.borrow() < taken.service_start {
+                        service_start.send_replace(taken.service_start);
+                    }
                     work.retain(&taken.orders).await;
                     for order in taken.orders {
                         let key = key_of(&order.order);

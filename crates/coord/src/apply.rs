@@ -237,7 +237,13 @@ impl State {
                 commands,
             } => {
                 let (by, health) = (&envelope.principal, &NodeHealth::Unchecked);
-                self.offer_steps(cx, by, (*session, node), (labels, commands), (health, 0))
+                self.offer_steps(
+                    cx,
+                    by,
+                    (*session, node),
+                    (labels, commands),
+                    (health, Revision::ZERO, 0),
+                )
             }
             Command::ReportStep {
                 session,

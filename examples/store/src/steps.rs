@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_client::api::AgentView;
 use quorate_client::replica::Replica;
-use quorate_client::{NodeHealth, Session, StepOrder, StepOutcome};
+use quorate_client::{NodeHealth, Revision, Session, StepOrder, StepOutcome};
 
 use crate::log::Log;
 use crate::node::{Node, stop_on};
@@ -22,7 +22,9 @@ pub(crate) async fn serve(node: Arc<Node>, session: Session) {
         commands: commands.into_iter().map(str::to_owned).collect(),
     };
     let served = async {
-        let offered = session.offer_agent(&agent, &NodeHealth::Unchecked).await?;
+        let offered = session
+            .offer_agent(&agent, &NodeHealth::Unchecked, Revision::ZERO)
+            .await?;
         let started = *node.first_offer.get_or_init(|| offered.revision);
         let orders = session.serve_orders(|order, _| {
             let is_restarted = order.order.is_repeated && order.first_token.0 <= started.0;

@@ -45,6 +45,7 @@ impl World {
                 node: Self::node(input),
                 labels: [("service".to_owned(), "db".to_owned())].into(),
                 commands: ["restart".to_owned()].into(),
+                service_start: quorate_types::Revision(input.below(16) as u64),
                 seq: input.below(3) as u64,
                 health: match input.below(3) {
                     0 => NodeHealth::Passing,

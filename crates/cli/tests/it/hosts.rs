@@ -290,7 +290,11 @@ async fn a_node_that_is_late_for_its_orders_keeps_its_session_and_refuses_them()
         commands: ["work".to_owned()].into(),
     };
     session
-        .offer_agent(&agent, &NodeHealth::Unchecked)
+        .offer_agent(
+            &agent,
+            &NodeHealth::Unchecked,
+            quorate_client::Revision::ZERO,
+        )
         .await
         .unwrap();
     let mut serving = Box::pin(session.serve_orders(async |_, _| StepOutcome::Done.into()));

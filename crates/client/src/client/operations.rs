@@ -112,11 +112,19 @@ impl Client {
         session: SessionKey,
         agent: &AgentView,
         health: &NodeHealth,
+        service_start: Revision,
         seq: u64,
     ) -> Result<Done, Error> {
         let what = format!("offer to work on node {:?}", agent.node);
         self.change(&what, |api, mutation, timeout| {
-            let request = OfferAgent::new(mutation, session, agent.clone(), health.clone(), seq);
+            let request = OfferAgent::new(
+                mutation,
+                session,
+                agent.clone(),
+                health.clone(),
+                service_start,
+                seq,
+            );
             async move { api.offer_agent(request, timeout).await }
         })
         .await
@@ -135,7 +143,11 @@ impl Client {
                 let taken = self.take_steps(session, known).await?;
                 let orders = (taken.orders.into_iter())
                     .map(|it| AgentOrder::new(it, FencingToken::ZERO, false));
-                Ok(AgentOrders::new(orders.collect(), taken.revision))
+                Ok(AgentOrders::new(
+                    orders.collect(),
+                    taken.revision,
+                    Revision::ZERO,
+                ))
             }
             taken => taken,
         }

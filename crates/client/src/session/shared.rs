@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use foldhash::fast::RandomState;
 use indexmap::{IndexMap, IndexSet};
-use quorate_types::{FencingToken, GroupName, Time};
+use quorate_types::{FencingToken, GroupName, Revision, Time};
 use quorate_wire::api::{Directive, NodeDown, Report, TenureId};
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use super::SessionEvent;
 use super::requests::Work;
@@ -48,6 +48,8 @@ pub(crate) struct Shared {
     pub(crate) hosts_replicas: AtomicBool,
     /// How many offers it has made as an agent.
     pub(crate) offers: AtomicU64,
+    /// As an agent: the latest start of its node's service that it has heard of.
+    pub(crate) service_start: watch::Sender<Revision>,
     /// While it serves as an agent: when it last heard its orders.
     orders_heard: Mutex<Option<Time>>,
     /// The groups that the session contends for, as far as this side knows.
@@ -124,6 +126,7 @@ impl Shared {
             taken: AtomicU64::new(0),
             hosts_replicas: AtomicBool::new(false),
             offers: AtomicU64::new(0),
+            service_start: watch::Sender::default(),
             orders_heard: Mutex::new(None),
             standing: Mutex::default(),
             changed: Notify::new(),

@@ -159,6 +159,7 @@ fn operation_commands(session: SessionKey) -> [OperationCommand; 10] {
         labels: node().labels,
         commands: ["restart".to_owned()].into(),
         health,
+        service_start: Revision(7),
         seq: 3,
     };
     let end = |outcome: StepOutcome| {

@@ -267,7 +267,12 @@ impl State {
         is_fresh: impl Fn(SessionId) -> bool,
     ) -> Option<(Bid, Criterion)> {
         let condition = usual.as_ref().map(|(bid, _)| bid.condition);
-        if condition == Some(Condition::Well) {
+        // An election that ends a handover demands what the handover did. A poll's answer is enough.
+        let is_well = |(bid, _): &(Bid, Criterion)| {
+            bid.condition == Condition::Well
+                && (self.is_polled(group) || self.returning_holder(group, bid).is_none())
+        };
+        if usual.as_ref().is_some_and(is_well) {
             return usual;
         }
         let fresh = group.contenders.iter().filter(|(it, _)| is_fresh(**it));
@@ -281,10 +286,7 @@ impl State {
         });
         let better = bids.filter(|bid| Some(bid.condition) > condition);
         let other = best(better.collect(), &group.key.name).or(usual);
-        if other
-            .as_ref()
-            .is_some_and(|(bid, _)| bid.condition == Condition::Well)
-        {
+        if other.as_ref().is_some_and(is_well) {
             return other;
         }
         let back = self

@@ -89,8 +89,8 @@ impl State {
         best(bids, &group.key.name).map(|(bid, _)| bid)
     }
 
-    /// The holder that has just released, if its successor has failed meanwhile.
-    fn returning_holder(&self, group: &Group, successor: &Bid) -> Option<Bid> {
+    /// The holder that has released, if it could not have handed over to this successor.
+    pub(super) fn returning_holder(&self, group: &Group, successor: &Bid) -> Option<Bid> {
         let from = group.holder_last.as_ref()?;
         (!self.may_succeed(group, from, successor)).then(|| self.bid_to_return(group))?
     }

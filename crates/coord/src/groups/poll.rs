@@ -265,7 +265,12 @@ impl State {
         let pool: Vec<_> = if is_complete && bids.iter().any(|bid| !bid.last) {
             bids.into_iter().filter(|bid| !bid.last).collect()
         } else {
-            bids.iter_mut().for_each(|bid| bid.last = false);
+            // A node that is to hand over must lose ties, or it would be asked again for ever.
+            let leaving = group.pending.as_ref().and_then(|it| it.from.as_ref());
+            let leaving = leaving.filter(|_| self.has_planners());
+            for bid in &mut bids {
+                bid.last &= Some(&bid.node) == leaving;
+            }
             bids
         };
         // An ordered transfer may name any contender that has reached the released position, if no

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_text::Quantity;
-use quorate_types::{ClusterTime, NodeHealth, NodeName, Principal, SessionId, SessionKey};
+use quorate_types::{
+    ClusterTime, NodeHealth, NodeName, Principal, Revision, SessionId, SessionKey,
+};
 use serde::{Deserialize, Serialize};
 
 use super::WORDS_MAX;
@@ -40,6 +42,8 @@ pub struct KnownAgent {
     pub commands: BTreeSet<String>,
     /// The last result of its health command.
     pub health: NodeHealth,
+    /// The start of the service that this result is about.
+    pub(super) service_start: Revision,
     /// The number of its session's last offer.
     offer_seq: u64,
     /// A session of its node has ended, so the node is down while it has none.
@@ -56,6 +60,8 @@ pub enum Outage<'a> {
     Unhealthy(&'a str),
     /// Its service has lost its session.
     NoSession,
+    /// Its service has a new session, and its health command has not run since.
+    NotChecked,
 }
 
 impl State {
@@ -79,6 +85,9 @@ impl State {
         if let NodeHealth::Failing(problem) = &known.health {
             return Some(Outage::Unhealthy(problem));
         }
+        if known.health == NodeHealth::Passing && !self.passes_health(node) {
+            return Some(Outage::NotChecked);
+        }
         (known.expects_session && self.session_of(node).is_none()).then_some(Outage::NoSession)
     }
 
@@ -89,6 +98,19 @@ impl State {
 
     pub(super) fn session_of(&self, node: &NodeName) -> Option<SessionId> {
         self.node(node)?.session
+    }
+
+    /// The revision at which a node's service opened its session.
+    #[must_use]
+    pub fn service_start(&self, node: &NodeName) -> Option<Revision> {
+        Some(self.session(self.session_of(node)?)?.key.created)
+    }
+
+    /// Wakes the agent of a node that has opened a session, so that it checks the node's health.
+    pub(crate) fn note_service_start(&mut self, cx: &mut Context<'_>, node: &NodeName) {
+        if self.knows_agent(node) {
+            self.touch_operations(cx);
+        }
     }
 
     /// A node's agent, unless its session is revoked.
@@ -103,7 +125,7 @@ impl State {
         by: &Principal,
         (session, node): (SessionKey, &NodeName),
         (labels, commands): (&BTreeMap<String, String>, &BTreeSet<String>),
-        (health, seq): (&NodeHealth, u64),
+        (health, service_start, seq): (&NodeHealth, Revision, u64),
     ) -> Outcome {
         let name = Name::Agent(node.clone());
         self.check_owner(&name, by)?;
@@ -131,7 +153,9 @@ impl State {
             return Self::done();
         }
         if before != Some(&agent)
-            || known.is_some_and(|it| it.health != health || it.offer_seq != seq)
+            || known.is_some_and(|it| {
+                (&it.health, it.service_start, it.offer_seq) != (&health, service_start, seq)
+            })
         {
             if self.condition_of(node) < Condition::Well
                 && !matches!(health, NodeHealth::Failing(_))
@@ -140,7 +164,7 @@ impl State {
             }
             // A session works on one node.
             self.remove_agent(session.id);
-            self.remember_agent(node, &agent, health, seq);
+            self.remember_agent(node, &agent, (health, service_start), seq);
             let store = Arc::make_mut(&mut self.operations);
             Arc::make_mut(&mut store.agents).insert(node.clone(), agent);
             self.touch_operations(cx);
@@ -153,7 +177,7 @@ impl State {
         &mut self,
         node: &NodeName,
         agent: &Agent,
-        health: NodeHealth,
+        (health, service_start): (NodeHealth, Revision),
         offer_seq: u64,
     ) {
         if !self.has_planners() {
@@ -174,6 +198,7 @@ impl State {
             labels: agent.labels.clone(),
             commands: agent.commands.clone(),
             health,
+            service_start,
             offer_seq,
             expects_session: all.get(node).is_some_and(|it| it.expects_session),
             left_at: None,

@@ -6,7 +6,7 @@ use quorate_record::Subject;
 use quorate_text::Message;
 use quorate_types::{
     Action, FeatureLevel, NAME_BYTES_MAX, NodeHealth, NodeName, OperationNumber, OperationPacing,
-    OperationPlan, OperationStep, SessionKey, StepOutcome, StepPlace, StepReport,
+    OperationPlan, OperationStep, Revision, SessionKey, StepOutcome, StepPlace, StepReport,
 };
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +44,8 @@ pub enum OperationCommand {
         commands: BTreeSet<String>,
         /// The result of its health command.
         health: NodeHealth,
+        /// The [`State::service_start`] that the agent knew before that command began.
+        service_start: Revision,
         /// Rises with each offer of the session, so that a late one changes nothing.
         seq: u64,
     },
@@ -194,13 +196,14 @@ impl Subcommand for OperationCommand {
                 labels,
                 commands,
                 health,
+                service_start,
                 seq,
             } => state.offer_steps(
                 cx,
                 &envelope.principal,
                 (*session, node),
                 (labels, commands),
-                (health, *seq),
+                (health, *service_start, *seq),
             ),
             Self::EndStep {
                 session,

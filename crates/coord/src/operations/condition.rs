@@ -9,7 +9,7 @@ use crate::state::State;
 pub(crate) enum Condition {
     /// Its health command fails, so it may lack data.
     Failing,
-    /// The agent that ran its health command is away, or a step may have killed its process.
+    /// Its last pass may be out of date, or a step may have killed its process.
     Unknown,
     /// No problem is known. This includes every node that never had an agent.
     Well,
@@ -43,10 +43,15 @@ impl State {
         matches!(self.last_health(node), Some(NodeHealth::Failing(_)))
     }
 
-    /// Whether the last health check passed and its agent is still there. Without the agent, the
-    /// host may have been rebooted and wiped since.
+    /// Whether the last health check passed, began after the service's session, and its agent is
+    /// still there. Otherwise the service may have been restarted and wiped since.
     pub(super) fn passes_health(&self, node: &NodeName) -> bool {
-        self.last_health(node) == Some(&NodeHealth::Passing)
-            && self.operations.agents.contains_key(node)
+        self.operations.known_agents.get(node).is_some_and(|known| {
+            known.health == NodeHealth::Passing
+                && self
+                    .service_start(node)
+                    .is_none_or(|it| it == known.service_start)
+                && self.operations.agents.contains_key(node)
+        })
     }
 }

@@ -16,6 +16,9 @@ impl fmt::Display for Outage<'_> {
         match self {
             Self::NoAgent => f.write_str("its agent is away"),
             Self::Unhealthy(problem) => write!(f, "its health command fails: {problem}"),
+            Self::NotChecked => {
+                f.write_str("its health command has not run since its service started")
+            }
             Self::NoSession => f.write_str("its service has no session"),
         }
     }

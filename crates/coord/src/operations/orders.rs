@@ -28,6 +28,15 @@ fn cannot(operation: OperationNumber, why: Message) -> Rejection {
     Rejection::CannotSteer { operation, why }
 }
 
+/// Only a restore leaves a cancelled operation with steps that are not under way.
+fn check_not_restored(number: OperationNumber, operation: &Operation) -> Result<(), Rejection> {
+    let steps = &operation.steps;
+    match operation.progress.is_cancelled && steps.open().len() > steps.under_way().count() {
+        true => Err(cannot(number, Message::OutdatedByRestore)),
+        false => Ok(()),
+    }
+}
+
 fn check_pacing(pacing: &OperationPacing) -> Result<(), Rejection> {
     validate::at_most(Quantity::Canaries, pacing.canary, CANARIES_MAX)?;
     validate::at_most(Quantity::StepDelay, pacing.delay_ms, WAIT_MS_MAX)?;
@@ -221,11 +230,7 @@ impl State {
             OperationOrder::Retry => operation.paused == Some(after_canary),
             _ => false,
         };
-        // Only a restore leaves a cancelled operation with steps that are not under way.
-        let steps = &operation.steps;
-        if operation.progress.is_cancelled && steps.open().len() > steps.under_way().count() {
-            return Err(cannot(number, Message::OutdatedByRestore));
-        }
+        check_not_restored(number, operation)?;
         match order {
             OperationOrder::Pause => {}
             OperationOrder::Resume => {
@@ -366,6 +371,7 @@ impl State {
     ) -> Outcome {
         let is_known = self.knows_agent(node);
         let operation = self.operation_mut(number)?;
+        check_not_restored(number, operation)?;
         let steps = operation.by_node.get(node).cloned();
         if steps.is_none() && !is_known && !operation.progress.leaders.contains(node) {
             return Err(Rejection::UnknownNode { node: node.clone() });

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_types::{
     ClusterTime, FencingToken, GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing,
-    StepPlace, WallTime,
+    Revision, StepPlace, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -123,7 +123,7 @@ impl State {
     /// Takes over the operations and agents of level 2, once, when the level rises.
     pub(crate) fn adopt_operations(&mut self, cx: &mut Context<'_>) {
         for (node, agent) in Arc::clone(&self.operations.agents).iter() {
-            self.remember_agent(node, agent, NodeHealth::Unchecked, 0);
+            self.remember_agent(node, agent, (NodeHealth::Unchecked, Revision::ZERO), 0);
         }
         let running: Vec<_> = self
             .running_operations()

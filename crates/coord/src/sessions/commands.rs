@@ -78,6 +78,7 @@ impl State {
                 node: spec.name.clone(),
             });
             self.claim_name(Name::Node(spec.name.clone()), principal);
+            self.note_service_start(cx, &spec.name);
         }
         Ok(Reply::SessionOpened {
             session: key,

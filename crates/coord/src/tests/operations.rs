@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use quorate_types::{
     NodeAdmission, OperationLimits, OperationNumber, OperationOrder, OperationPlan, OperationStage,
     OperationStep, Phase, SessionKey, StepCondition, StepOrder, StepPlace, StepResult,
+    TransferMode,
 };
 
 use super::random::Lcg;
@@ -107,6 +108,11 @@ impl Store {
     fn steer(&mut self, operation: OperationNumber, order: OperationOrder) -> Outcome {
         let steer = Command::SteerOperation { operation, order };
         self.world.apply(steer)
+    }
+
+    fn transfer(&mut self, name: &str, mode: TransferMode) {
+        let (group, to) = (group(name), None);
+        done(&self.world.apply(Command::Transfer { group, to, mode }));
     }
 
     /// All orders, each with the agent that has it.

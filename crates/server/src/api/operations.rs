@@ -273,6 +273,7 @@ impl ApiState {
             labels: request.agent.labels,
             commands: request.agent.commands,
             health: request.health,
+            service_start: request.service_start,
             seq: request.seq,
         };
         self.done(caller, request.mutation, Command::Operations(offer))
@@ -294,9 +295,15 @@ impl ApiState {
         let orders = version.state.orders_with_records(session.id);
         let orders =
             orders.map(|(order, it)| AgentOrder::new(order, it.first_token, it.interruptions > 0));
+        let agent = version
+            .state
+            .agents()
+            .find(|(_, it)| it.session == session.id);
+        let service_start = agent.and_then(|(node, _)| version.state.service_start(node));
         Ok(AgentOrders::new(
             orders.collect(),
             version.state.ordered_at(),
+            service_start.unwrap_or_default(),
         ))
     }
 

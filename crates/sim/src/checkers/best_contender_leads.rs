@@ -148,6 +148,13 @@ impl Best {
                     || group.holder_last.as_ref() == Some(winner)
             };
             if earlier.is_some_and(held_last) {
+                // A step does not leave a group to a node that may be down.
+                let mut steps = after.operations().flat_map(|(_, it)| &it.steps);
+                if steps.any(|it| it.node.as_ref() == Some(winner) && !it.is_over())
+                    && history.may_be_down(after, rival)
+                {
+                    continue;
+                }
                 let what = format!("{winner:?}, which held it last, though {session} was there");
                 return Err(violation(entry, key, &what));
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use quorate_coord::{Command, NodeSpec, OperationCommand, Reply, State};
 use quorate_types::{
     ClusterTime, ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Part,
-    Phase, Position, Report, SessionKey, StepOrder, StepOutcome, Term,
+    Phase, Position, Report, Revision, SessionKey, StepOrder, StepOutcome, Term,
 };
 
 use super::{TICK_MS, TTL_MS, World, broken, groups};
@@ -29,7 +29,8 @@ pub(super) struct Downtime {
 #[derive(Debug)]
 struct Agent {
     session: SessionKey,
-    offered: Option<NodeHealth>,
+    /// Its last result, and the start of the service that it knew then.
+    offered: Option<(NodeHealth, Revision)>,
     /// The order that it works on, and when the command ends.
     running: Option<(StepOrder, u64)>,
 }
@@ -43,6 +44,8 @@ pub(super) struct Host {
     lags_until_ms: u64,
     /// Whether its health command fails while it lags.
     shows_lag: bool,
+    /// Its service has restarted without data, and its health command fails until this time.
+    empty_until_ms: u64,
     session: Option<SessionKey>,
     agent: Option<Agent>,
     agent_down_until_ms: u64,
@@ -59,6 +62,7 @@ impl Host {
             down: None,
             lags_until_ms: 0,
             shows_lag: false,
+            empty_until_ms: 0,
             session: None,
             agent: None,
             agent_down_until_ms: 0,
@@ -87,6 +91,9 @@ impl World {
             let until_ms = now_ms + self.random.u64(..8_000);
             self.stop_service(at, now_ms + DETECTION_MS, until_ms);
         }
+        if self.has_health && self.strikes(600) {
+            self.restart_empty(at);
+        }
         let is_lost = self.strikes(8_000);
         if is_lost || self.strikes(400) {
             self.trace(|| format!("n{at} loses its agent; for good: {is_lost}"));
@@ -108,6 +115,19 @@ impl World {
         }
         self.tick_service(at);
         self.tick_agent(at)
+    }
+
+    /// A follower closes its session and opens the next one sooner than its agent can notice.
+    fn restart_empty(&mut self, at: usize) {
+        if let Some(session) = self.hosts[at].session.filter(|_| !self.leads(at, &[])) {
+            self.trace(|| format!("n{at} restarts empty"));
+            self.count("services that restart empty");
+            self.heard_ms.remove(&session);
+            self.apply(Command::CloseSession { session })
+                .expect("a live session");
+            self.hosts[at].session = None;
+            self.hosts[at].empty_until_ms = self.now_ms + self.random.u64(..4_000);
+        }
     }
 
     /// Makes followers lag or fail. The servers hear of a failure before the next handover, so the
@@ -151,8 +171,8 @@ impl World {
         }
     }
 
-    /// Where sessions never end, nothing forces a leader out. So a host that is down must not take
-    /// its place.
+    /// Nothing forces a handover, so an empty host must not take a leader's place. Where sessions
+    /// never end, the same holds for a host that is down.
     pub(super) fn check_successor(&mut self, before: &State) -> Verdict {
         let holder = |state: &State| state.group(&groups()[0])?.holder();
         let host = |session| {
@@ -164,6 +184,10 @@ impl World {
         let (Some(from), Some(to)) = (old.and(host(old)), new.and(host(new))) else {
             return Ok(());
         };
+        if old != new && to.empty_until_ms > self.now_ms {
+            let what = format!("{} hands over to {}, which is empty", from.name, to.name);
+            return broken("handovers_keep_data", what);
+        }
         if self.has_sidecars && old != new {
             if to.down.is_some() {
                 let what = format!("{} hands over to {}, which is down", from.name, to.name);
@@ -282,12 +306,15 @@ impl World {
         let health = match host.down {
             _ if !self.has_health => NodeHealth::Unchecked,
             Some(_) => NodeHealth::Failing("down".into()),
+            None if host.empty_until_ms > self.now_ms => NodeHealth::Failing("empty".into()),
             None if host.shows_lag && host.lags_until_ms > self.now_ms => {
                 NodeHealth::Failing("lags".into())
             }
             None => NodeHealth::Passing,
         };
-        if agent.offered.as_ref() == Some(&health) {
+        let service_start = self.state.service_start(&host.name).unwrap_or_default();
+        let result = (health.clone(), service_start);
+        if agent.offered.as_ref() == Some(&result) {
             return;
         }
         let labels = [("service", "db"), ("zone", host.zone)];
@@ -298,10 +325,11 @@ impl World {
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
                 .into(),
             commands: ["restart", "compact"].map(str::to_owned).into(),
-            health: health.clone(),
+            health,
+            service_start,
             seq: self.now_ms,
         };
-        let offered = self.apply(Command::Operations(offer)).ok().map(|_| health);
+        let offered = self.apply(Command::Operations(offer)).ok().map(|_| result);
         self.hosts[at].agent.as_mut().expect("it runs").offered = offered;
     }
 

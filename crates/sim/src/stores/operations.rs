@@ -47,6 +47,7 @@ impl World {
                 labels: Default::default(),
                 commands: ["restart", "wipe"].map(str::to_owned).into(),
                 health: NodeHealth::Unchecked,
+                service_start: Default::default(),
                 seq: 1,
             };
             self.apply(Command::Operations(offer))

@@ -14,6 +14,11 @@ macro_rules! extensible {
         impl $name {
             /// Builds it from its fields.
             #[must_use]
+            #[allow(
+                clippy::allow_attributes,
+                clippy::too_many_arguments,
+                reason = "one for each field, and only some structs have many"
+            )]
             pub fn new($($field: $kind),+) -> Self {
                 Self { $($field),+ }
             }

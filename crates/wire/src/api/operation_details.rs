@@ -66,6 +66,8 @@ extensible! {
         agent: AgentView,
         /// The result of its health command.
         health: NodeHealth,
+        /// [`AgentOrders::service_start`], as the agent knew it before that command began.
+        service_start: Revision,
         /// Rises with each offer of the session.
         seq: u64,
     }
@@ -90,6 +92,8 @@ extensible! {
         orders: Vec<AgentOrder>,
         /// When any agent's orders changed last.
         revision: Revision,
+        /// When the node's service opened its session; 0 without one.
+        service_start: Revision,
     }
 }
 

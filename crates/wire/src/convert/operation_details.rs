@@ -128,6 +128,7 @@ both_ways!(
         session(it.session)?,
         agent(required(it.agent, "agent")?)?,
         health(it.health),
+        Revision(it.service_start),
         it.seq
     ),
     |it| Self {
@@ -135,6 +136,7 @@ both_ways!(
         session: session_to(it.session),
         agent: Some(agent_to(it.agent)),
         health: health_to(it.health),
+        service_start: it.service_start.0,
         seq: it.seq
     }
 );
@@ -157,10 +159,15 @@ both_ways!(
 both_ways!(
     AgentOrders,
     TakeOrdersReply,
-    |it| Self::new(all(it.orders, TryInto::try_into)?, Revision(it.revision)),
+    |it| Self::new(
+        all(it.orders, TryInto::try_into)?,
+        Revision(it.revision),
+        Revision(it.service_start)
+    ),
     |it| Self {
         orders: it.orders.into_iter().map(Into::into).collect(),
-        revision: it.revision.0
+        revision: it.revision.0,
+        service_start: it.service_start.0
     }
 );
 

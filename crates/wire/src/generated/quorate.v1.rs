@@ -2808,6 +2808,8 @@ pub struct OfferAgentRequest {
     pub health: ::core::option::Option<NodeHealth>,
     #[prost(uint64, tag = "5")]
     pub seq: u64,
+    #[prost(uint64, tag = "6")]
+    pub service_start: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TakeOrdersReply {
@@ -2815,6 +2817,8 @@ pub struct TakeOrdersReply {
     pub orders: ::prost::alloc::vec::Vec<AgentOrder>,
     #[prost(uint64, tag = "2")]
     pub revision: u64,
+    #[prost(uint64, tag = "3")]
+    pub service_start: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EndStepRequest {

@@ -233,6 +233,9 @@ impl TransferArgs {
             let hint = format!("`quorate why {name}` shows the reason");
             return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
         }
+        if moved.from.as_ref() == Some(&moved.to) {
+            eprintln!("note: the same node leads again; `quorate why {name}` shows the reason");
+        }
         let from = moved
             .from
             .as_ref()

@@ -18,6 +18,7 @@ impl Store {
             labels: [("service".to_owned(), "db".to_owned())].into(),
             commands: ["restart".to_owned()].into(),
             health,
+            service_start: self.nodes[at].created,
             seq,
         };
         self.command(offer).unwrap();

@@ -115,8 +115,7 @@ fn transfer_waits_for_a_follower_that_a_step_has_stopped() {
     let mut store = Store::with_freshest(None);
     store.restart_follower();
     store.world.expire(&store.nodes[2..]);
-    let (group, to, mode) = (group("f"), None, TransferMode::Handover);
-    done(&store.world.apply(Command::Transfer { group, to, mode }));
+    store.transfer("f", TransferMode::Handover);
     store.world.check("f", Phase::Active, Some(store.nodes[0]));
 }
 
@@ -158,8 +157,7 @@ fn transfer_waits_for_a_follower_that_compacts_unless_it_is_forced() {
     ] {
         let mut store = Store::with_freshest(None);
         store.compact("n3");
-        let (group, to) = (group("f"), None);
-        done(&store.world.apply(Command::Transfer { group, to, mode }));
+        store.transfer("f", mode);
         store.world.check("f", phase, Some(store.nodes[0]));
     }
 }
@@ -167,8 +165,7 @@ fn transfer_waits_for_a_follower_that_compacts_unless_it_is_forced() {
 #[test]
 fn unhealthy_follower_is_taken_only_after_it_has_missed_a_round() {
     let mut store = Store::with_freshest(None);
-    let (group, to, mode) = (group("f"), None, TransferMode::Handover);
-    done(&store.world.apply(Command::Transfer { group, to, mode }));
+    store.transfer("f", TransferMode::Handover);
     store.set_health(2, NodeHealth::Failing("lags".into()));
     let number = store.restart_follower();
     let released = Report::Released { position: None };
@@ -241,4 +238,27 @@ fn paused_step_names_the_handover_that_did_not_happen() {
     store.steer(number, OperationOrder::Pause).unwrap();
     assert_eq!(store.phases(number), [StepPhase::Waiting]);
     assert!(store.waits(number, 0).contains("did not hand over"));
+}
+
+#[test]
+fn leader_that_is_to_hand_over_loses_a_tie_in_the_poll_after_its_revocation() {
+    for leader in 0..3 {
+        let mut store = Store::new();
+        let policy = ElectionPolicy::Freshest { answers_min: None };
+        store.world.create("f", GroupSpec { policy, ..plain() });
+        for (at, session) in store.nodes.clone().into_iter().enumerate() {
+            store
+                .world
+                .contend_at(session, "f", i32::from(at == leader));
+        }
+        (0..3).for_each(|at| store.answer(at, 5));
+        store
+            .world
+            .check("f", Phase::Active, Some(store.nodes[leader]));
+        store.transfer("f", TransferMode::Force);
+        store.world.release(store.nodes[leader], "f", None);
+        (0..3).for_each(|at| store.answer(at, 5));
+        let holder = store.world.group("f").holder().unwrap();
+        assert_ne!(holder, store.nodes[leader].id);
+    }
 }

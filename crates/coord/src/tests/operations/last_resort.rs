@@ -1,6 +1,6 @@
 //! A step closes its node to elections, but leaves no group vacant for that.
 
-use quorate_types::{GroupSpec, NodeHealth, OverduePolicy, Position, Report};
+use quorate_types::{GroupSpec, NodeHealth, OverduePolicy, Position, Report, TransferMode};
 
 use super::*;
 
@@ -334,5 +334,39 @@ fn drained_leader_returns_although_it_was_overdue_or_has_no_agent() {
         }
         store.world.release(store.nodes[0], "g", None);
         store.world.check("g", Phase::Active, Some(store.nodes[0]));
+    }
+}
+
+#[test]
+fn handover_waits_for_a_health_check_that_began_after_the_successors_restart() {
+    let mut store = Store::new();
+    store.set_health(1, NodeHealth::Passing);
+    store.world.expire(&store.nodes[1..]);
+    let restarted = store.world.open("n2");
+    store.world.contend(restarted, "a");
+    store.transfer("a", TransferMode::Handover);
+    // A check that was under way during the restart.
+    store.set_health(1, NodeHealth::Passing);
+    store.world.advance(60_000);
+    store.check_leader(store.nodes[0]);
+    store.nodes[1] = restarted;
+    store.set_health(1, NodeHealth::Passing);
+    store.hand_over();
+    store.check_leader(restarted);
+}
+
+#[test]
+fn leader_returns_if_the_successor_of_its_step_restarts_while_it_stops() {
+    for health in [NodeHealth::Passing, NodeHealth::Unchecked] {
+        let mut store = Store::new();
+        store.set_health(1, health);
+        store.world.expire(&store.nodes[2..]);
+        store.start(plan(vec![vec![restart("n1")]]));
+        assert_eq!(store.world.group("a").phase, Phase::Draining);
+        store.world.expire(&store.nodes[1..2]);
+        let restarted = store.world.open("n2");
+        store.world.contend(restarted, "a");
+        store.world.release(store.nodes[0], "a", None);
+        store.check_leader(store.nodes[0]);
     }
 }
