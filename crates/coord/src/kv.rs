@@ -10,6 +10,7 @@ pub(crate) mod commands;
 mod error;
 mod request;
 mod value;
+mod weight;
 
 mod check;
 mod store;

@@ -10,7 +10,7 @@ pub(crate) mod turn;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use metrics::{Gauge, Histogram};
@@ -21,7 +21,7 @@ use quorate_replica::admission::{
     Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost, wait_limit,
 };
 use quorate_types::Principal;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 use self::memory::{Memory, Pressure};
 use crate::clock;
@@ -38,6 +38,9 @@ pub(crate) const LARGE_BYTES: usize = 64 << 10;
 const UNSENT_BYTES_MAX: usize = 16 << 20;
 /// How many callers an overload names.
 const HEAVIEST: usize = 3;
+
+static PROCESSORS: LazyLock<usize> =
+    LazyLock::new(|| std::thread::available_parallelism().map_or(1, |it| it.get()));
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no holder of this lock panics")
@@ -63,6 +66,7 @@ pub(crate) fn sharer(user: Option<&KvCaller>, principal: &Principal) -> Principa
 
 /// One class's capacity and queue.
 struct Share {
+    class: Class,
     queue: Mutex<FairQueue<oneshot::Sender<()>>>,
     strain: Mutex<Strain>,
     waiting: Gauge,
@@ -90,6 +94,12 @@ pub(crate) struct Seat {
     cost: Cost,
 }
 
+impl Seat {
+    pub(crate) fn class(&self) -> Class {
+        self.share.class
+    }
+}
+
 impl Drop for Seat {
     fn drop(&mut self) {
         let mut queue = self.share.lock();
@@ -98,13 +108,21 @@ impl Drop for Seat {
     }
 }
 
-/// Counts an answer as unread by its client, until this is dropped.
-pub(crate) struct Unsent {
+/// Counts the bytes of an answer, until this is dropped.
+pub(crate) struct Counted {
     total: Arc<AtomicUsize>,
     bytes: usize,
 }
 
-impl Drop for Unsent {
+impl Counted {
+    fn add(total: &Arc<AtomicUsize>, bytes: usize) -> Self {
+        total.fetch_add(bytes, Ordering::Relaxed);
+        let total = Arc::clone(total);
+        Self { total, bytes }
+    }
+}
+
+impl Drop for Counted {
     fn drop(&mut self) {
         self.total.fetch_sub(self.bytes, Ordering::Relaxed);
     }
@@ -132,6 +150,8 @@ pub(crate) struct Admission {
     shares: [Arc<Share>; 4],
     memory: Memory,
     unsent_bytes: Arc<AtomicUsize>,
+    reserved_bytes: Arc<AtomicUsize>,
+    large_pieces: Semaphore,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
@@ -141,6 +161,7 @@ impl Admission {
         let shares = Class::ALL.map(|class| {
             let (waiting, waited) = metrics.admission(class.name());
             Arc::new(Share {
+                class,
                 queue: Mutex::new(FairQueue::new(0)),
                 strain: Mutex::default(),
                 waiting,
@@ -151,6 +172,8 @@ impl Admission {
             shares,
             memory,
             unsent_bytes: Arc::default(),
+            reserved_bytes: Arc::default(),
+            large_pieces: Semaphore::new(*PROCESSORS * 4),
             buckets: Mutex::default(),
             metrics,
         };
@@ -160,9 +183,6 @@ impl Admission {
 
     /// Fits the capacities to the distance between the servers.
     fn resize(&self, round_trip: Duration) {
-        static PROCESSORS: std::sync::LazyLock<usize> = std::sync::LazyLock::new(|| {
-            std::thread::available_parallelism().map_or(1, |it| it.get())
-        });
         for (class, share) in Class::ALL.iter().zip(&self.shares) {
             let mut queue = share.lock();
             queue.capacity = class.capacity(*PROCESSORS, round_trip);
@@ -211,7 +231,8 @@ impl Admission {
 
     /// Refuses a read's large answer while memory is short.
     pub(crate) fn check_answer(&self, bytes: usize) -> Result<(), Refusal> {
-        let is_bulk = bytes >= BULK_ANSWER_BYTES && self.memory.pressure() >= Pressure::Short;
+        let is_short = self.memory.pressure() >= Pressure::Short || bytes > self.room();
+        let is_bulk = bytes >= BULK_ANSWER_BYTES && is_short;
         match is_bulk || (bytes >= LARGE_BYTES && self.has_backlog()) {
             true => Err(self.refuse(Class::RangeReads)),
             false => Ok(()),
@@ -224,10 +245,31 @@ impl Admission {
             && self.memory.pressure() >= Pressure::Short
     }
 
-    pub(crate) fn unsent(&self, bytes: usize) -> Unsent {
-        let total = Arc::clone(&self.unsent_bytes);
-        total.fetch_add(bytes, Ordering::Relaxed);
-        Unsent { total, bytes }
+    /// Counts an answer as unread by its client.
+    pub(crate) fn unsent(&self, bytes: usize) -> Counted {
+        Counted::add(&self.unsent_bytes, bytes)
+    }
+
+    /// The memory that one answer may take.
+    pub(crate) fn room(&self) -> usize {
+        usize::try_from(self.memory.room()).unwrap_or(usize::MAX)
+    }
+
+    /// Sets memory aside for an answer that is yet to be built, unless others have taken it.
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<Counted, Refusal> {
+        let reserved = Counted::add(&self.reserved_bytes, bytes);
+        let fits = self.reserved_bytes.load(Ordering::Relaxed) <= self.room();
+        match fits || bytes < BULK_ANSWER_BYTES {
+            true => Ok(reserved),
+            false => Err(self.refuse(Class::RangeReads)),
+        }
+    }
+
+    /// Waits until a watch may send a large piece. Only a few do in each turn of the event loop, so
+    /// a keep-alive does not wait for all watchers of a large value.
+    pub(crate) async fn pace_large_piece(&self) {
+        let _permit = self.large_pieces.acquire().await;
+        tokio::task::yield_now().await;
     }
 
     /// Waits until a watch may read old changes. It cannot be refused, so it lines up again, behind
@@ -389,6 +431,16 @@ mod tests {
         assert!(admission.check_answer(LARGE_BYTES - 1).is_ok());
         drop(unread);
         assert!(admission.check_answer(LARGE_BYTES).is_ok());
+    }
+
+    #[test]
+    fn answers_that_are_being_built_share_the_memory_that_is_left() {
+        let (admission, _) = start();
+        admission.memory.note(500 << 20);
+        let first = admission.reserve(200 << 20).unwrap();
+        assert!(admission.reserve(200 << 20).is_err() && admission.reserve(1_000).is_ok());
+        drop(first);
+        assert!(admission.reserve(200 << 20).is_ok() && admission.check_answer(400 << 20).is_err());
     }
 
     #[tokio::test]

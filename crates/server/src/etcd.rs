@@ -20,6 +20,7 @@ use tonic::service::Routes;
 
 mod answers;
 mod auth;
+mod backup;
 mod caller;
 mod cluster;
 mod compaction;
@@ -43,6 +44,7 @@ mod restore;
 #[cfg(test)]
 mod space;
 mod token;
+mod txn_memory;
 mod waiting;
 mod watch;
 

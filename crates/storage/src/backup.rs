@@ -7,6 +7,8 @@
 //! Little endian. The zeros and the checksum at the end let etcd's tools accept such a file: they
 //! expect whole pages, followed by a checksum of 32 bytes.
 
+use std::io::{self, Write};
+
 const MAGIC: &[u8; 8] = b"QRTBACK1";
 const HEADER: usize = 24;
 const PAGE: usize = 512;
@@ -34,23 +36,103 @@ pub enum BackupError {
     Rotten,
     /// Decompression failed.
     #[error("the backup cannot be decompressed")]
-    Unpack(#[source] std::io::Error),
+    Unpack(#[source] io::Error),
+}
+
+/// Counts and hashes what passes through it.
+struct Tally<W> {
+    to: W,
+    bytes: usize,
+    hasher: blake3::Hasher,
+}
+
+impl<W> Tally<W> {
+    fn new(to: W) -> Self {
+        let (bytes, hasher) = (0, blake3::Hasher::new());
+        Self { to, bytes, hasher }
+    }
+}
+
+impl<W: Write> Write for Tally<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.to.write(bytes)?;
+        self.hasher.update(&bytes[..written]);
+        self.bytes += written;
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.to.flush()
+    }
+}
+
+/// Writes a backup without holding it in memory. The header names the lengths, so `snapshot` runs
+/// twice, and must write the same each time.
+pub struct BackupWriter<F> {
+    snapshot: F,
+    plain: usize,
+    packed: usize,
+}
+
+/// Returns the length before compression.
+fn compress(
+    snapshot: impl Fn(&mut dyn Write) -> io::Result<()>,
+    to: impl Write,
+) -> io::Result<usize> {
+    let mut plain = Tally::new(zstd::Encoder::new(to, LEVEL)?);
+    snapshot(&mut plain)?;
+    plain.to.finish()?;
+    Ok(plain.bytes)
+}
+
+impl<F: Fn(&mut dyn Write) -> io::Result<()>> BackupWriter<F> {
+    /// Measures the snapshot.
+    ///
+    /// # Errors
+    /// Those of `snapshot`.
+    pub fn new(snapshot: F) -> io::Result<Self> {
+        let mut packed = Tally::new(io::sink());
+        Ok(Self {
+            plain: compress(&snapshot, &mut packed)?,
+            packed: packed.bytes,
+            snapshot,
+        })
+    }
+
+    /// The length of the backup.
+    pub fn size_bytes(&self) -> usize {
+        length(self.packed)
+    }
+
+    /// Writes the backup.
+    ///
+    /// # Errors
+    /// Those of `snapshot` and `to`, or the snapshot has changed its length.
+    pub fn write(&self, to: impl Write) -> io::Result<()> {
+        let mut content = Tally::new(to);
+        content.write_all(MAGIC)?;
+        content.write_all(&(self.plain as u64).to_le_bytes())?;
+        content.write_all(&(self.packed as u64).to_le_bytes())?;
+        let plain = compress(&self.snapshot, &mut content)?;
+        if (plain, content.bytes) != (self.plain, HEADER + self.packed) {
+            return Err(io::Error::other(
+                "the snapshot changed while it was written",
+            ));
+        }
+        content.write_all(&[0; PAGE][..self.size_bytes() - CHECKSUM - content.bytes])?;
+        content.to.write_all(content.hasher.finalize().as_bytes())?;
+        content.to.flush()
+    }
 }
 
 /// Encodes a snapshot as a backup.
 ///
 /// # Errors
 /// The compressor's; none are expected.
-pub fn pack_backup(plain: &[u8]) -> std::io::Result<Vec<u8>> {
-    let packed = zstd::bulk::compress(plain, LEVEL)?;
-    let mut bytes = Vec::with_capacity(length(packed.len()));
-    bytes.extend_from_slice(MAGIC);
-    bytes.extend_from_slice(&(plain.len() as u64).to_le_bytes());
-    bytes.extend_from_slice(&(packed.len() as u64).to_le_bytes());
-    bytes.extend_from_slice(&packed);
-    bytes.resize(length(packed.len()) - CHECKSUM, 0);
-    let checksum = blake3::hash(&bytes);
-    bytes.extend_from_slice(checksum.as_bytes());
+pub fn pack_backup(plain: &[u8]) -> io::Result<Vec<u8>> {
+    let writer = BackupWriter::new(|to| to.write_all(plain))?;
+    let mut bytes = Vec::with_capacity(writer.size_bytes());
+    writer.write(&mut bytes)?;
     Ok(bytes)
 }
 

@@ -25,7 +25,7 @@ mod sim_disk;
 mod snapshot_file;
 mod snapshot_store;
 
-pub use backup::{BackupCheck, BackupError, pack_backup, unpack_backup};
+pub use backup::{BackupCheck, BackupError, BackupWriter, pack_backup, unpack_backup};
 pub use data_dir::{DataDir, Identity};
 pub use disk::{Disk, DiskFile, OsDisk, OsFile, read_kept};
 pub use error::{STATE_DIFFERS, StorageError};

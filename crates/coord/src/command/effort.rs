@@ -107,6 +107,8 @@ impl State {
         let keys = |range: &KeyRange| 1 + self.kv.count_up_to(range, enough);
         match op {
             KvOp::Put(_) => 1,
+            // It also visits the keys that were deleted since.
+            KvOp::Range(read) if read.revision > 0 && !read.range.range_end.is_empty() => enough,
             KvOp::Range(read) => keys(&read.range),
             KvOp::DeleteRange(deletion) => keys(&deletion.range),
             KvOp::Txn(txn) => {

@@ -4,8 +4,8 @@ use std::ops::Bound;
 
 use super::index::{Bounds, OWN, history_of};
 use super::{
-    Blob, KeyRange, KeyValue, KvChange, KvError, KvOp, KvStore, Range, RangeReply, SortOrder,
-    SortTarget, Txn, TxnReply, Value,
+    Blob, KeyValue, KvChange, KvError, KvStore, Range, RangeReply, SortOrder, SortTarget, Txn,
+    TxnReply, Value,
 };
 
 impl KvStore {
@@ -119,42 +119,6 @@ impl KvStore {
     /// All keys that are attached to a lease.
     pub fn leased_keys(&self) -> impl Iterator<Item = &Blob> {
         self.index.leases.iter().map(|(_, key)| key)
-    }
-
-    /// The number of keys in a range, counted up to `enough`.
-    pub(crate) fn count_up_to(&self, range: &KeyRange, enough: usize) -> usize {
-        let bounds = range.bounds();
-        bounds.map_or(0, |bounds| {
-            let keys = self.index.live.range::<_, [u8]>(bounds);
-            keys.take(enough).count()
-        })
-    }
-
-    /// The bytes of the keys and values that an operation's reads may find. `None` if one of its
-    /// ranges has more than `keys_max` keys, or is at a past revision.
-    #[must_use]
-    pub fn read_bytes(&self, op: &KvOp, keys_max: usize) -> Option<usize> {
-        let size = |kv: &KeyValue| kv.key.len() + kv.value_len();
-        let of = |range: &KeyRange, revision: i64| match u64::try_from(revision) {
-            Ok(past @ 1..) => (range.range_end.is_empty())
-                .then(|| self.get_at(&range.key, past).as_ref().map_or(0, size)),
-            _ => {
-                let bounds = range.bounds().into_iter();
-                let mut found = bounds.flat_map(|it| self.index.live.range::<_, [u8]>(it));
-                let first = found.by_ref().take(keys_max);
-                let bytes = first.map(|(_, live)| size(live.version())).sum();
-                found.next().is_none().then_some(bytes)
-            }
-        };
-        match op {
-            KvOp::Range(read) => of(&read.range, read.revision),
-            KvOp::Txn(txn) => {
-                let compared = txn.compare.iter().map(|it| of(&it.range, 0).map(|_| 0));
-                let ops = txn.success.iter().chain(&txn.failure);
-                (compared.chain(ops.map(|op| self.read_bytes(op, keys_max)))).sum()
-            }
-            KvOp::Put(_) | KvOp::DeleteRange(_) => Some(0),
-        }
     }
 
     /// The leases that have keys, in order.

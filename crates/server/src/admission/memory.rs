@@ -1,6 +1,7 @@
 //! The memory limit of this process's cgroup, and how near the process is to it.
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The rest is for snapshots, the kernel's buffers, and what other servers have admitted.
@@ -8,6 +9,11 @@ const SHORT_PERCENT: u64 = 65;
 const CRITICAL_PERCENT: u64 = 80;
 /// Version 1 of cgroups writes "no limit" as a number above this.
 const UNLIMITED: u64 = 1 << 60;
+
+static HOST_BYTES: LazyLock<u64> = LazyLock::new(|| {
+    let host = rustix::system::sysinfo();
+    host.totalram.saturating_mul(host.mem_unit.into())
+});
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Pressure {
@@ -51,6 +57,12 @@ impl Memory {
             Some(SHORT_PERCENT..) => Pressure::Short,
             _ => Pressure::None,
         }
+    }
+
+    /// The bytes left before memory is critical. Without a limit, the host's memory counts.
+    pub(super) fn room(&self) -> u64 {
+        let limit = self.limit().unwrap_or_else(|| *HOST_BYTES);
+        (limit / 100 * CRITICAL_PERCENT).saturating_sub(self.used.load(Ordering::Relaxed))
     }
 
     /// Describes a shortage for people.

@@ -1,16 +1,21 @@
 //! Hands calls to the step thread.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_coord::Command;
-use quorate_replica::admission::WriteCost;
+use quorate_replica::admission::{Class, WriteCost};
 use quorate_replica::{Proposal, Refusal, Request, Response, Status};
+use quorate_types::{LogIndex, Revision};
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use crate::admission::{Admission, Seat, sharer};
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
 use crate::threads::inbox::{Call, Inbox, REFUSED, Responder};
+
+const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub(crate) struct Calls {
@@ -41,11 +46,35 @@ impl Calls {
         };
         let (sender, receiver) = oneshot::channel();
         // The seat goes with the answer: a command stays in the log although its caller has left.
-        let responder = move |response| drop(sender.send((response, seat)));
-        self.submit(request, Box::new(responder));
+        let is_bulk = seat
+            .as_ref()
+            .is_some_and(|it| it.class() == Class::BulkWrites);
+        let later = is_bulk.then(|| (self.clone(), Handle::current()));
+        let responder = move |response, mut seat: Option<Seat>| {
+            if let (Response::Unknown, Some((calls, runtime))) = (&response, later) {
+                runtime.spawn(calls.hold_until_applied(seat.take()));
+            }
+            drop(sender.send((response, seat)));
+        };
+        self.submit(request, Box::new(|response| responder(response, seat)));
         receiver
             .await
             .map_or(Response::Unknown, |(response, _)| response)
+    }
+
+    /// A command that timed out may still be in the log. If its seat were free, each retry would
+    /// put another slow command ahead of the vital ones.
+    async fn hold_until_applied(self, _seat: Option<Seat>) {
+        let mut last = LogIndex(u64::MAX);
+        // Without a leader, callers must be told so, and not wait here.
+        while let Some(status) = self.status().await.filter(|it| it.leader.is_some()) {
+            // A new leader may have cut the log.
+            last = last.min(status.last);
+            let applied = self.publisher.reached(last, Revision::ZERO);
+            if tokio::time::timeout(STATUS_INTERVAL, applied).await.is_ok() {
+                return;
+            }
+        }
     }
 
     /// A vital command needs no seat.

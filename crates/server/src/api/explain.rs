@@ -27,7 +27,7 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
             priority: contender.priority,
             holder: true,
             eligible: true,
-            verdict: reason(group, &found),
+            verdict: reason(state, group, &found),
             cooldown_left_ms: 0,
         });
     }
@@ -121,8 +121,8 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
         revision: state.revision(),
         state: convert::group_state(group),
         reason: match &block {
-            Some(block) => format!("{}: {}", reason(group, &found), poll_block(block)),
-            None => reason(group, &found),
+            Some(block) => format!("{}: {}", reason(state, group, &found), poll_block(block)),
+            None => reason(state, group, &found),
         },
         contenders,
         pending: pending(group, &found)
@@ -165,10 +165,15 @@ fn held_handover(state: &coord::State, group: &coord::Group) -> Option<String> {
     }
 }
 
-fn reason(group: &coord::Group, found: &coord::Explanation) -> String {
+fn reason(state: &coord::State, group: &coord::Group, found: &coord::Explanation) -> String {
     let Some(tenure) = &found.tenure else {
         return if group.contenders.is_empty() {
             "it has no contenders".to_owned()
+        } else if found.now < state.granting_from() {
+            let seconds = state.granting_from().ms_since(found.now).div_ceil(1_000);
+            format!(
+                "after a restore, it waits up to {seconds} s for leaders that the snapshot does not know"
+            )
         } else {
             "no contender is eligible".to_owned()
         };

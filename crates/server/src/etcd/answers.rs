@@ -15,19 +15,19 @@ use tonic::Status;
 
 use super::{Caller, Etcd, MESSAGE_BYTES_MAX, errors};
 pub(super) use crate::admission::LARGE_BYTES;
-use crate::admission::{Seat, Unsent};
+use crate::admission::{Counted, Seat};
 
 /// Marks an answer as large, and holds its read's seat until it is encoded.
 #[derive(Clone)]
 struct Large {
     _seat: Option<Arc<Seat>>,
-    unsent: Arc<Unsent>,
+    unsent: Arc<Counted>,
 }
 
 /// A piece of a large answer, which counts as unsent until HTTP/2 drops it.
 struct Piece {
     bytes: Bytes,
-    _unsent: Arc<Unsent>,
+    _unsent: Arc<Counted>,
 }
 
 impl AsRef<[u8]> for Piece {

@@ -18,7 +18,7 @@ use crate::publish::Version;
 /// Answers with this many keys are converted on a blocking thread.
 const MANY_KEYS: usize = 500;
 /// A range of at most this many keys is read without admission, like the queue of a lock.
-const FEW_KEYS: usize = 16;
+pub(super) const FEW_KEYS: usize = 16;
 /// Bytes of keys and values in one part of a stream.
 const PART_BYTES: usize = 256 * 1024;
 
@@ -193,8 +193,8 @@ impl Kv for Etcd {
         check_counts(&request, TXN_OPS_MAX)?;
         let op = KvOp::Txn(convert::txn(&request)?);
         checked(kv::check(&op, TXN_OPS_MAX))?;
-        let reads_only = reads_only(&request);
-        if let Some(Serializable(serializable)) = reads_only {
+        let _reserved = self.reserve_answer(&caller, &op).await?;
+        if let Some(Serializable(serializable)) = reads_only(&request) {
             return self.read_txn(&caller, serializable, op).await;
         }
         check_size(&request)?;
@@ -389,6 +389,6 @@ impl Etcd {
 }
 
 /// Whether an operation reads so little that it needs no admission.
-fn is_small(store: &KvStore, op: &KvOp) -> bool {
+pub(super) fn is_small(store: &KvStore, op: &KvOp) -> bool {
     (store.read_bytes(op, FEW_KEYS)).is_some_and(|bytes| bytes < LARGE_BYTES)
 }

@@ -35,9 +35,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 const OWN_LEASE_SECONDS: i64 = 60;
 /// How often that lease is kept alive while the caller waits.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
-/// Attempts to delete the key of a caller that disconnected. After that, the key stays until its
-/// lease ends.
-const WITHDRAWALS: u32 = 5;
+/// How long the server tries to delete the key of a caller that disconnected. After that, the key
+/// stays until its lease ends.
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// One place in a line.
 #[derive(Clone, Debug)]
@@ -474,16 +474,11 @@ impl Drop for Withdraw {
             (None, None) => return,
         };
         let (etcd, caller) = (self.etcd.clone(), self.caller.clone());
-        tokio::spawn(async move {
-            for _ in 0..WITHDRAWALS {
-                match etcd.apply(&caller, command.clone()).await {
-                    Err(status) if status.code() == Code::Unavailable => {
-                        tokio::time::sleep(LOOK_AGAIN).await;
-                    }
-                    Ok(_) | Err(_) => return,
-                }
+        tokio::spawn(tokio::time::timeout(WITHDRAWAL_TIMEOUT, async move {
+            while (etcd.apply(&caller, command.clone()).await).is_err_and(|it| is_passing(&it)) {
+                tokio::time::sleep(LOOK_AGAIN).await;
             }
-        });
+        }));
     }
 }
 

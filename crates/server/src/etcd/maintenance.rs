@@ -3,8 +3,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use bytes::Bytes;
-use quorate_consensus::{Configuration, LogPosition, Role, SnapshotMeta};
+use quorate_consensus::Role;
 use quorate_coord::kv::{AuthStore, KvError};
 use quorate_coord::{AlarmAction, AlarmKind, Command, FEATURE_LEVEL_FIRST, Reply};
 use quorate_replica::{Request as Call, Response as Answer};
@@ -17,8 +16,6 @@ use tonic::{Request, Response, Status};
 use super::convert::signed;
 use super::{COMPATIBLE_CLUSTER_VERSION, COMPATIBLE_VERSION, Caller, Etcd, errors};
 
-/// Bytes of a snapshot in one message, as in etcd.
-const CHUNK_BYTES: usize = 32 * 1024;
 /// How long to wait for a transfer of leadership.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -67,6 +64,7 @@ impl Etcd {
         caller: &Caller,
         revision: i64,
     ) -> Result<Response<pb::HashKvResponse>, Status> {
+        self.check_rate(caller)?;
         let version = self.api.publisher.version();
         let header = self.header(version.state.kv().revision());
         self.aside(caller, move || {
@@ -233,46 +231,13 @@ impl Maintenance for Etcd {
 
     type SnapshotStream = Pin<Box<dyn Stream<Item = Result<pb::SnapshotResponse, Status>> + Send>>;
 
-    /// A backup of the whole state, with everything that was acknowledged anywhere before.
     async fn snapshot(
         &self,
         request: Request<pb::SnapshotRequest>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         let caller = self.caller(&request)?;
         self.check_admin(&caller)?;
-        let version = self.read(&caller, false).await?;
-        let configuration = self.api.membership.borrow().configuration.clone();
-        let (backup, revision) = self
-            .aside(&caller, move || {
-                let (index, term) = version.state.applied();
-                let meta = SnapshotMeta {
-                    last: LogPosition { term, index },
-                    configuration: Configuration::clone(&configuration),
-                };
-                let plain = quorate_codec::encode_snapshot(&meta, &version.state);
-                let backup = quorate_storage::pack_backup(&plain).map_err(|error| {
-                    Status::internal(format!("quorate: pack the state: {error}"))
-                })?;
-                Ok(((Bytes::from(backup), version.state.kv().revision()), 0))
-            })
-            .await?
-            .into_inner();
-        let header = self.header(revision);
-        let mut left = backup;
-        let chunks = std::iter::from_fn(move || {
-            if left.is_empty() {
-                return None;
-            }
-            let blob = left.split_to(CHUNK_BYTES.min(left.len()));
-            Some(Ok(pb::SnapshotResponse {
-                header: Some(header),
-                remaining_bytes: left.len() as u64,
-                blob,
-                // Not a snapshot of any etcd version.
-                version: String::new(),
-            }))
-        });
-        Ok(Response::new(Box::pin(tokio_stream::iter(chunks))))
+        Ok(Response::new(Box::pin(self.backup(&caller).await?)))
     }
 
     async fn move_leader(

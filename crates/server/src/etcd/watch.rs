@@ -15,7 +15,7 @@ use quorate_replica::{KvNotice, KvWatchRefusal, KvWatchSpec, NO_WATCH_ID};
 use quorate_wire::etcd::etcdserverpb as pb;
 use tokio_stream::Stream;
 use tokio_util::task::AbortOnDropHandle;
-use tonic::{Code, Request, Response, Status, Streaming};
+use tonic::{Code, Request, Status, Streaming};
 
 use super::{Etcd, convert, errors};
 use crate::publish::kv_hub::{KvReader, KvStream};
@@ -26,7 +26,7 @@ pub(super) use service::WatchService;
 type Answers = Pin<Box<dyn Stream<Item = Result<Answer, Status>> + Send>>;
 
 impl Etcd {
-    fn watch(&self, request: Request<Streaming<pb::WatchRequest>>) -> Response<Answers> {
+    fn watch(&self, request: Request<Streaming<pb::WatchRequest>>) -> Answers {
         let (metadata, extensions, requests) = request.into_parts();
         let context = Request::from_parts(metadata, extensions, ());
         // A bad token is refused with the first watch.
@@ -54,7 +54,7 @@ impl Etcd {
                 Err(status) => Some((Err(status), None)),
             }
         });
-        Response::new(Box::pin(answers))
+        Box::pin(answers)
     }
 }
 

@@ -157,3 +157,46 @@ async fn more_than_a_thousand_wait_on_one_connection_and_what_they_wait_for_gets
         assert_eq!(answered.into_inner().leader.unwrap().lease, 2);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_whose_answer_exceeds_the_memory_is_refused_and_writes_nothing() {
+    use pb::request_op::Request::{RequestPut, RequestRange, RequestTxn};
+    let cluster = Cluster::start(1).await;
+    cluster.leader().await;
+    let channel = channel(&cluster, 0).await;
+    for key in 0..16 {
+        put(&channel, &format!("a{key}"), &value(LIMIT - 100, key))
+            .await
+            .unwrap();
+    }
+    let txn = |requests: Vec<_>| pb::TxnRequest {
+        success: (requests
+            .into_iter()
+            .map(|it| pb::RequestOp { request: Some(it) }))
+        .collect(),
+        ..Default::default()
+    };
+    let read = RequestRange(pb::RangeRequest {
+        key: "a".into(),
+        range_end: "b".into(),
+        ..Default::default()
+    });
+    let write = RequestPut(pb::PutRequest {
+        key: "written".into(),
+        ..Default::default()
+    });
+    // 64,000 reads of 24 MiB each.
+    let many = (0..3).fold(read.clone(), |inner, _| RequestTxn(txn(vec![inner; 40])));
+    let mut client = KvClient::new(channel.clone()).max_decoding_message_size(ANSWER_BYTES_MAX);
+    for requests in [vec![many.clone()], vec![many, write.clone()]] {
+        let refused = client.txn(txn(requests)).await.unwrap_err();
+        assert_eq!(refused.code(), Code::ResourceExhausted);
+        assert!(refused.message().contains("MiB of memory"), "{refused}");
+    }
+    assert!(range(&channel, "written", "", false, 0).await.is_empty());
+    client
+        .txn(txn(vec![read.clone(), read, write]))
+        .await
+        .unwrap();
+    assert_eq!(range(&channel, "written", "", false, 0).await.len(), 1);
+}

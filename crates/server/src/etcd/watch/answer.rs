@@ -3,13 +3,20 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::BufMut;
-use prost::{EncodeError, Message};
+use bytes::{BufMut, Bytes};
+use prost::Message;
 use quorate_coord::kv::KvChange;
 use quorate_replica::KvEvent;
 use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
+use tonic::Status;
 
 use crate::etcd::{MESSAGE_BYTES_MAX, convert};
+
+/// What gRPC puts before a message: a flag and the length.
+const PREFIX_BYTES: usize = 5;
+const PIECE_BYTES: usize = 64 << 10;
+/// A piece of this size waits for its turn, and an event of this size is not copied.
+pub(super) const LARGE_PIECE_BYTES: usize = 8 << 10;
 
 /// One message to a client.
 pub(super) struct Answer {
@@ -18,14 +25,72 @@ pub(super) struct Answer {
     events: VecDeque<Arc<KvEvent>>,
 }
 
-impl Answer {
-    /// Protobuf merges messages that follow each other, so each event is a response of its own.
-    pub(super) fn encode(self, to: &mut impl BufMut) -> Result<(), EncodeError> {
-        self.head.encode(to)?;
-        for event in self.events {
-            to.put_slice(event.encoded(encode));
+/// The bytes of an event, which all its watchers share.
+struct Encoded(Arc<KvEvent>);
+
+impl AsRef<[u8]> for Encoded {
+    fn as_ref(&self) -> &[u8] {
+        self.0.encoded(encode)
+    }
+}
+
+/// Messages with gRPC's framing, in pieces. Each piece is made when the transport asks for it, and
+/// large events are not copied, so a stream takes little memory of its own.
+#[derive(Default)]
+pub(super) struct Pieces {
+    answers: VecDeque<Answer>,
+    /// What is left of the message under way, and of its current event.
+    events: VecDeque<Arc<KvEvent>>,
+    shared: Bytes,
+}
+
+impl Pieces {
+    pub(super) fn push(&mut self, answer: Answer) -> Result<(), Status> {
+        if u32::try_from(answer.size_bytes()).is_err() {
+            let why = "quorate: one revision has more than 4 GiB of events; watch with `fragment`";
+            return Err(Status::resource_exhausted(why));
         }
+        self.answers.push_back(answer);
         Ok(())
+    }
+}
+
+impl Iterator for Pieces {
+    type Item = Bytes;
+
+    fn next(&mut self) -> Option<Bytes> {
+        let mut piece = Vec::new();
+        while self.shared.is_empty() && piece.len() < PIECE_BYTES {
+            // Protobuf merges messages that follow each other, so each event is a response of its
+            // own.
+            if let Some(event) = self.events.pop_front() {
+                match event.encoded(encode) {
+                    small if small.len() < LARGE_PIECE_BYTES => piece.extend_from_slice(small),
+                    _ => self.shared = Bytes::from_owner(Encoded(event)),
+                }
+            } else if let Some(answer) = self.answers.pop_front() {
+                let size = answer.size_bytes();
+                piece.reserve(PREFIX_BYTES + size.min(LARGE_PIECE_BYTES));
+                piece.put_u8(0); // not compressed
+                piece.put_u32(size as u32);
+                answer.head.encode(&mut piece).expect("a vector grows");
+                self.events = answer.events;
+            } else {
+                break;
+            }
+        }
+        match piece.is_empty() {
+            true if self.shared.is_empty() => None,
+            true => Some(self.shared.split_to(PIECE_BYTES.min(self.shared.len()))),
+            false => Some(piece.into()),
+        }
+    }
+}
+
+impl Answer {
+    fn size_bytes(&self) -> usize {
+        let events = self.events.iter().map(|it| it.encoded(encode).len());
+        self.head.encoded_len() + events.sum::<usize>()
     }
 }
 
@@ -122,8 +187,12 @@ mod tests {
             ..pb::WatchResponse::default()
         };
         let check = |part: Answer| {
-            let (count, mut bytes) = (part.events.len(), Vec::new());
-            part.encode(&mut bytes).unwrap();
+            let (count, mut pieces) = (part.events.len(), Pieces::default());
+            pieces.push(part).unwrap();
+            let pieces = pieces.inspect(|it| assert!(it.len() < 2 * PIECE_BYTES));
+            let mut prefix = pieces.collect::<Vec<_>>().concat();
+            let bytes = prefix.split_off(PREFIX_BYTES);
+            assert_eq!(prefix, (bytes.len() as u64).to_be_bytes()[3..]);
             let whole = pb::WatchResponse {
                 events: expected.by_ref().take(count).collect(),
                 fragment: expected.len() > 0,
@@ -140,6 +209,7 @@ mod tests {
     #[test]
     fn an_answer_has_the_bytes_of_a_response_that_is_encoded_whole() {
         assert_eq!(sent(&[], false), [0]);
+        assert_eq!(sent(&[1_000; 500], false), [500]);
         assert_eq!(sent(&[0, 10, MIB, 3 * MIB], false), [4]);
     }
 

@@ -1,21 +1,31 @@
-//! The gRPC service of watches. The generated one would encode each event again for each watch.
+//! The gRPC service of watches. The generated one would encode each event again for each watch, into a buffer that its stream keeps.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use axum::http;
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::stream::{self, Empty, Stream, StreamExt};
+use http_body_util::StreamBody;
+use hyper::body::Frame;
 use quorate_wire::SmallBuffers;
 use quorate_wire::etcd::etcdserverpb as pb;
 use tonic::body::Body;
-use tonic::codec::{BufferSettings, Codec, CompressionEncoding, EncodeBuf, Encoder};
+use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 use tonic::server::{Grpc, NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Answer, Answers};
+use super::Answers;
+use super::answer::{LARGE_PIECE_BYTES, Pieces};
+use crate::admission::Admission;
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
+
+/// Most messages that are ready together and share a piece.
+const BATCH_MAX: usize = 64;
 
 #[derive(Clone)]
 pub(crate) struct WatchService(pub(crate) Etcd);
@@ -34,61 +44,72 @@ impl Service<http::Request<Body>> for WatchService {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let method = WatchMethod(self.0.clone());
+        let etcd = self.0.clone();
         Box::pin(async move {
             if request.uri().path() != "/etcdserverpb.Watch/Watch" {
                 return Ok(Status::unimplemented("").into_http());
             }
-            let mut grpc = Grpc::new(WatchCodec)
-                .max_decoding_message_size(MESSAGE_BYTES_MAX)
-                .accept_compressed(CompressionEncoding::Gzip);
-            Ok(grpc.streaming(method, request).await)
+            let mut grpc =
+                Grpc::new(SmallBuffers::<pb::WatchResponse, pb::WatchRequest>::default())
+                    .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                    .accept_compressed(CompressionEncoding::Gzip);
+            let mut answers = None;
+            let mut response = grpc
+                .streaming(WatchMethod(&etcd, &mut answers), request)
+                .await;
+            if let Some(answers) = answers {
+                let admission = Arc::clone(&etcd.api.calls.admission);
+                *response.body_mut() = Body::new(StreamBody::new(frames(answers, admission)));
+            }
+            Ok(response)
         })
     }
 }
 
-struct WatchMethod(Etcd);
+/// Lets tonic decode the requests, and keeps the answers from it.
+struct WatchMethod<'a>(&'a Etcd, &'a mut Option<Answers>);
 
-impl StreamingService<pb::WatchRequest> for WatchMethod {
-    type Response = Answer;
-    type ResponseStream = Answers;
-    type Future = Ready<Result<Response<Answers>, Status>>;
+impl StreamingService<pb::WatchRequest> for WatchMethod<'_> {
+    type Response = pb::WatchResponse;
+    type ResponseStream = Empty<Result<Self::Response, Status>>;
+    type Future = Ready<Result<Response<Self::ResponseStream>, Status>>;
 
     fn call(&mut self, request: Request<Streaming<pb::WatchRequest>>) -> Self::Future {
-        ready(Ok(self.0.watch(request)))
+        *self.1 = Some(self.0.watch(request));
+        ready(Ok(Response::new(stream::empty())))
     }
 }
 
-/// The codec of the generated service.
-type Generated = SmallBuffers<pb::WatchResponse, pb::WatchRequest>;
-
-struct WatchCodec;
-
-impl Codec for WatchCodec {
-    type Encode = Answer;
-    type Decode = pb::WatchRequest;
-    type Encoder = Self;
-    type Decoder = <Generated as Codec>::Decoder;
-
-    fn encoder(&mut self) -> Self {
-        Self
-    }
-
-    fn decoder(&mut self) -> Self::Decoder {
-        Generated::default().decoder()
-    }
-}
-
-impl Encoder for WatchCodec {
-    type Item = Answer;
-    type Error = Status;
-
-    fn encode(&mut self, answer: Answer, to: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        let encoded = answer.encode(to);
-        encoded.map_err(|error| Status::internal(error.to_string()))
-    }
-
-    fn buffer_settings(&self) -> BufferSettings {
-        Generated::default().encoder().buffer_settings()
-    }
+/// The body of the response. A watch ends only with an error, which goes into the trailers.
+fn frames(
+    answers: Answers,
+    admission: Arc<Admission>,
+) -> impl Stream<Item = Result<Frame<Bytes>, Status>> {
+    let state = (
+        answers.ready_chunks(BATCH_MAX),
+        Pieces::default(),
+        None::<Status>,
+        admission,
+    );
+    stream::unfold(Some(state), async |state| {
+        let (mut batches, mut pieces, mut end, admission) = state?;
+        loop {
+            if let Some(piece) = pieces.next() {
+                if piece.len() >= LARGE_PIECE_BYTES {
+                    admission.pace_large_piece().await;
+                }
+                return Some((
+                    Ok(Frame::data(piece)),
+                    Some((batches, pieces, end, admission)),
+                ));
+            }
+            if let Some(status) = end {
+                let mut trailers = http::HeaderMap::new();
+                let added = status.add_header(&mut trailers);
+                return Some((added.map(|()| Frame::trailers(trailers)), None));
+            }
+            let mut batch = batches.next().await?.into_iter();
+            end = batch.try_for_each(|answer| pieces.push(answer?)).err();
+        }
+    })
 }

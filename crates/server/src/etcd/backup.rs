@@ -1,0 +1,87 @@
+//! Streams a backup of the state, as fast as its client reads. No copy of it is kept in memory.
+
+use std::io::{self, BufWriter, Write};
+
+use bytes::Bytes;
+use quorate_consensus::{Configuration, LogPosition, SnapshotMeta};
+use quorate_storage::BackupWriter;
+use quorate_wire::etcd::etcdserverpb as pb;
+use tokio::sync::mpsc;
+use tokio_stream::Stream;
+use tonic::Status;
+
+use super::{Caller, Etcd};
+
+/// Bytes of a snapshot in one message, as in etcd.
+const CHUNK_BYTES: usize = 32 * 1024;
+
+type Chunk = Result<pb::SnapshotResponse, Status>;
+
+/// Sends what is written to it as messages.
+struct Chunks {
+    sender: mpsc::Sender<Chunk>,
+    header: pb::ResponseHeader,
+    remaining_bytes: u64,
+}
+
+impl Write for Chunks {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let blob = &bytes[..CHUNK_BYTES.min(bytes.len())];
+        self.remaining_bytes = self.remaining_bytes.saturating_sub(blob.len() as u64);
+        let chunk = pb::SnapshotResponse {
+            header: Some(self.header),
+            remaining_bytes: self.remaining_bytes,
+            blob: Bytes::copy_from_slice(blob),
+            // Not a snapshot of any etcd version.
+            version: String::new(),
+        };
+        let sent = self.sender.blocking_send(Ok(chunk));
+        sent.map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(blob.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn failed(error: &io::Error) -> Status {
+    Status::internal(format!("quorate: pack the state: {error}"))
+}
+
+impl Etcd {
+    /// A backup with everything that was acknowledged anywhere before.
+    pub(super) async fn backup(
+        &self,
+        caller: &Caller,
+    ) -> Result<impl Stream<Item = Chunk> + use<>, Status> {
+        let version = self.read(caller, false).await?;
+        let header = self.header(version.state.kv().revision());
+        let (index, term) = version.state.applied();
+        let meta = SnapshotMeta {
+            last: LogPosition { term, index },
+            configuration: Configuration::clone(&self.api.membership.borrow().configuration),
+        };
+        let snapshot =
+            move |to: &mut dyn Write| quorate_codec::write_snapshot(&meta, &version.state, to);
+        let measured = self.aside(caller, || {
+            Ok((BackupWriter::new(snapshot).map_err(|it| failed(&it))?, 0))
+        });
+        let writer = measured.await?.into_inner();
+        let (sender, mut receiver) = mpsc::channel(16);
+        let chunks = Chunks {
+            sender: sender.clone(),
+            header,
+            remaining_bytes: writer.size_bytes() as u64,
+        };
+        tokio::task::spawn_blocking(move || {
+            if let Err(error) = writer.write(BufWriter::with_capacity(CHUNK_BYTES, chunks)) {
+                // This fails too if the client has gone.
+                drop(sender.blocking_send(Err(failed(&error))));
+            }
+        });
+        Ok(futures_util::stream::poll_fn(move |cx| {
+            receiver.poll_recv(cx)
+        }))
+    }
+}
