@@ -1,10 +1,12 @@
 //! A `WatchResponse` whose events are encoded once for all watches that get them.
 
 use std::collections::VecDeque;
+use std::mem::take;
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
 use prost::Message;
+use prost::encoding::{self, WireType};
 use quorate_coord::kv::KvChange;
 use quorate_replica::KvEvent;
 use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
@@ -15,8 +17,14 @@ use crate::etcd::{MESSAGE_BYTES_MAX, convert};
 /// What gRPC puts before a message: a flag and the length.
 const PREFIX_BYTES: usize = 5;
 const PIECE_BYTES: usize = 64 << 10;
-/// A piece of this size waits for its turn, and an event of this size is not copied.
+/// A piece of this size waits for its turn, and a value of this size is not copied.
 pub(super) const LARGE_PIECE_BYTES: usize = 8 << 10;
+
+// Field numbers in `WatchResponse`, `Event` and `KeyValue`.
+const EVENTS_TAG: u32 = 11;
+const KV_TAG: u32 = 2;
+const PREV_KV_TAG: u32 = 3;
+const VALUE_TAG: u32 = 5;
 
 /// One message to a client.
 pub(super) struct Answer {
@@ -25,23 +33,14 @@ pub(super) struct Answer {
     events: VecDeque<Arc<KvEvent>>,
 }
 
-/// The bytes of an event, which all its watchers share.
-struct Encoded(Arc<KvEvent>);
-
-impl AsRef<[u8]> for Encoded {
-    fn as_ref(&self) -> &[u8] {
-        self.0.encoded(encode)
-    }
-}
-
 /// Messages with gRPC's framing, in pieces. Each piece is made when the transport asks for it, and
-/// large events are not copied, so a stream takes little memory of its own.
+/// large values are not copied, so a stream takes little memory of its own.
 #[derive(Default)]
 pub(super) struct Pieces {
     answers: VecDeque<Answer>,
     /// What is left of the message under way, and of its current event.
     events: VecDeque<Arc<KvEvent>>,
-    shared: Bytes,
+    segments: VecDeque<Bytes>,
 }
 
 impl Pieces {
@@ -60,13 +59,24 @@ impl Iterator for Pieces {
 
     fn next(&mut self) -> Option<Bytes> {
         let mut piece = Vec::new();
-        while self.shared.is_empty() && piece.len() < PIECE_BYTES {
-            // Protobuf merges messages that follow each other, so each event is a response of its
-            // own.
-            if let Some(event) = self.events.pop_front() {
-                match event.encoded(encode) {
-                    small if small.len() < LARGE_PIECE_BYTES => piece.extend_from_slice(small),
-                    _ => self.shared = Bytes::from_owner(Encoded(event)),
+        while piece.len() < PIECE_BYTES {
+            if let Some(mut segment) = self.segments.pop_front() {
+                if segment.len() < LARGE_PIECE_BYTES {
+                    piece.extend_from_slice(&segment);
+                } else if piece.is_empty() {
+                    let shared = segment.split_to(PIECE_BYTES.min(segment.len()));
+                    self.segments.push_front(segment);
+                    return Some(shared);
+                } else {
+                    self.segments.push_front(segment);
+                    break;
+                }
+            } else if let Some(event) = self.events.pop_front() {
+                // Protobuf merges messages that follow each other, so each event is a response of
+                // its own.
+                match has_large_value(&event) {
+                    true => self.segments = segments(&event),
+                    false => piece.extend_from_slice(event.encoded(encode)),
                 }
             } else if let Some(answer) = self.answers.pop_front() {
                 let size = answer.size_bytes();
@@ -79,19 +89,63 @@ impl Iterator for Pieces {
                 break;
             }
         }
-        match piece.is_empty() {
-            true if self.shared.is_empty() => None,
-            true => Some(self.shared.split_to(PIECE_BYTES.min(self.shared.len()))),
-            false => Some(piece.into()),
-        }
+        (!piece.is_empty()).then(|| piece.into())
     }
 }
 
 impl Answer {
     fn size_bytes(&self) -> usize {
-        let events = self.events.iter().map(|it| it.encoded(encode).len());
+        let events = self.events.iter().map(|it| encoded_len(it));
         self.head.encoded_len() + events.sum::<usize>()
     }
+}
+
+fn has_large_value(event: &KvEvent) -> bool {
+    let now = match &event.change {
+        KvChange::Put(now) => Some(now),
+        KvChange::Delete { .. } => None,
+    };
+    (now.into_iter().chain(&event.prev)).any(|kv| kv.value_len() >= LARGE_PIECE_BYTES)
+}
+
+fn encoded_len(of: &KvEvent) -> usize {
+    match has_large_value(of) {
+        true => encoding::message::encoded_len(EVENTS_TAG, &event(of)),
+        false => of.encoded(encode).len(),
+    }
+}
+
+/// The bytes of [`encode`], with the store's own values in them. A watch that has fallen behind
+/// shares no event with others, so a copy would be made for each.
+fn segments(of: &KvEvent) -> VecDeque<Bytes> {
+    let begin_field = |tag, len: usize, bytes: &mut Vec<u8>| {
+        encoding::encode_key(tag, WireType::LengthDelimited, bytes);
+        encoding::encode_varint(len as u64, bytes);
+    };
+    let (mut event, mut bytes, mut segments) = (event(of), Vec::new(), VecDeque::new());
+    begin_field(EVENTS_TAG, event.encoded_len(), &mut bytes);
+    let pairs = [
+        (KV_TAG, event.kv.take()),
+        (PREV_KV_TAG, event.prev_kv.take()),
+    ];
+    bytes.extend(event.encode_to_vec());
+    for (tag, kv) in pairs {
+        let Some(mut kv) = kv else { continue };
+        begin_field(tag, kv.encoded_len(), &mut bytes);
+        let (value, lease) = (take(&mut kv.value), take(&mut kv.lease));
+        bytes.extend(kv.encode_to_vec());
+        if !value.is_empty() {
+            begin_field(VALUE_TAG, value.len(), &mut bytes);
+            segments.extend([take(&mut bytes).into(), value]);
+        }
+        let rest = mvccpb::KeyValue {
+            lease,
+            ..mvccpb::KeyValue::default()
+        };
+        bytes.extend(rest.encode_to_vec());
+    }
+    segments.push_back(bytes.into());
+    segments
 }
 
 /// A response with nothing but this event.
@@ -149,7 +203,7 @@ impl Iterator for Parts {
         head.fragment = true;
         let mut bytes = head.encoded_len();
         let fitting = rest.events.iter().take_while(|event| {
-            bytes += event.encoded(encode).len();
+            bytes += encoded_len(event);
             bytes < MESSAGE_BYTES_MAX
         });
         let count = fitting.count().max(1);
@@ -211,6 +265,29 @@ mod tests {
         assert_eq!(sent(&[], false), [0]);
         assert_eq!(sent(&[1_000; 500], false), [500]);
         assert_eq!(sent(&[0, 10, MIB, 3 * MIB], false), [4]);
+    }
+
+    #[test]
+    fn a_large_value_is_sent_from_the_store_in_the_usual_encoding() {
+        let kv = |bytes| KeyValue {
+            key: "k".into(),
+            value: vec![b'x'; bytes].into(),
+            lease: 9,
+            ..KeyValue::default()
+        };
+        let deletion = KvChange::Delete {
+            key: "k".into(),
+            mod_revision: 4,
+        };
+        let (large, put) = (kv(MIB), |bytes| KvChange::Put(kv(bytes)));
+        for change in [put(0), put(3), put(MIB), deletion] {
+            let event = KvEvent::new(change, Some(large.clone()));
+            let segments = Vec::from(segments(&event));
+            assert!(segments.concat() == *encode(&event));
+            assert_eq!(encoded_len(&event), encode(&event).len());
+            let stored = large.value_blob().as_ptr();
+            assert!(segments.iter().any(|it| it.as_ptr() == stored));
+        }
     }
 
     #[test]
