@@ -82,6 +82,7 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::NoRoomToLead
         | M::PolicyOfSet
         | M::InStep
+        | M::NotWell
         | M::InOperation { .. }
         | M::GroupReshards { .. }
         | M::PlanOutdated { .. }

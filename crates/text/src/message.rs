@@ -346,6 +346,7 @@ pub enum Message {
     },
     PolicyOfSet,
     InStep,
+    NotWell,
     InOperation {
         operation: OperationNumber,
     },

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use quorate_client::Client;
-use quorate_client::api::{NodeAdmission, NodeView, Phase};
+use quorate_client::api::{GroupState, NodeAdmission, NodeView, Phase};
 use quorate_types::{GroupName, NodeName};
 use serde::Serialize;
 
@@ -231,6 +231,8 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
     let mut watching = Watching::start(&client, "");
     watching.until_synced().await.with_context(what)?;
     let mut held: BTreeSet<GroupName> = watching.follower().held_by(&name).into_iter().collect();
+    let unsettled = unsettled_after(&client, &watching, &name).await;
+    held.extend(unsettled.with_context(what)?);
     let led = held.clone();
     let done = client.admit_node(&name, NodeAdmission::Draining).await?;
     if args.no_wait {
@@ -283,6 +285,25 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
     context.done(&drained, &sentence)
 }
 
+/// The groups that a node led last and whose election is under way. They may return to it.
+async fn unsettled_after(
+    client: &Client,
+    watching: &Watching,
+    node: &NodeName,
+) -> anyhow::Result<Vec<GroupName>> {
+    let mut groups = Vec::new();
+    for state in watching.follower().states().filter(|it| is_electing(it)) {
+        let history = client.explain_group(&state.name).await?.history;
+        let last = history.iter().find_map(|it| it.node.as_ref());
+        groups.extend((last == Some(node)).then(|| state.name.clone()));
+    }
+    Ok(groups)
+}
+
+fn is_electing(group: &GroupState) -> bool {
+    matches!(group.phase, Phase::Polling | Phase::Preparing)
+}
+
 /// Waits until the node holds nothing, or the deadline passes. Returns the moves, and how many
 /// groups are left.
 async fn follow_drain(
@@ -322,11 +343,7 @@ async fn follow_drain(
                 if left == 0 && quiet >= QUIET_MAX {
                     // An election that is under way may give its group back to this node.
                     let follower = watching.follower();
-                    held.retain(|name| {
-                        follower
-                            .get(name)
-                            .is_some_and(|it| matches!(it.phase, Phase::Polling | Phase::Preparing))
-                    });
+                    held.retain(|name| follower.get(name).is_some_and(is_electing));
                 }
             }
             Ok(change) => {

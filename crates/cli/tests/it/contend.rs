@@ -560,6 +560,22 @@ fn handover_to_a_node_that_stays_behind_is_not_reported_as_done() {
 }
 
 #[test]
+fn drain_that_begins_during_a_poll_waits_for_its_result() {
+    let cluster = Cluster::start();
+    let dir = tempfile::tempdir().unwrap();
+    let hold = dir.path().join("hold");
+    let slow = format!("while [ -e {hold:?} ]; do sleep 0.05; done; echo 50");
+    let nodes = contend_at(&cluster, [("a", "echo 100"), ("b", &slow)]);
+    nodes[0].wait_leads();
+    std::fs::write(&hold, "").unwrap();
+    cluster.run(&["node", "drain", "a", "--no-wait"]).ok();
+    let list = || cluster.run(&["group", "list"]).ok();
+    eventually("a poll", || list().contains("polling").then_some(()));
+    let again = cluster.run(&["node", "drain", "a", "--timeout", "2s"]);
+    again.fails(1, "still holds 1 groups");
+}
+
+#[test]
 fn servers_that_start_from_empty_disks_do_not_give_a_node_the_session_of_another() {
     let mut cluster = Cluster::start();
     let contend = |cluster: &Cluster, name| {

@@ -84,7 +84,7 @@ pub(crate) struct Bid {
     ordered: bool,
     /// Loses to any other eligible contender in equal or better condition.
     pub(crate) last: bool,
-    /// Compared before all other criteria. A node that an order names counts as `Well`.
+    /// Compared before all other criteria, even an order: the node may have failed since.
     pub(crate) condition: Condition,
 }
 
@@ -315,8 +315,7 @@ impl State {
             ordered,
             last,
             condition: match &node.spec.name {
-                _ if ordered => Condition::Well,
-                name if self.is_unsteady(name) && self.has_replica_set(group.id) => {
+                name if !ordered && self.is_unsteady(name) && self.has_replica_set(group.id) => {
                     Condition::Failing
                 }
                 name => self.condition_of(name),

@@ -69,10 +69,10 @@ impl State {
     }
 
     /// Whether a group may pass from one node to another by a handover. Nothing forces that, so the
-    /// successor must be well, unless an order names it.
+    /// successor must be well.
     fn may_succeed(&self, group: &Group, from: &NodeName, successor: &Bid) -> bool {
         let node = &successor.node;
-        if !self.knows_agent(node) || successor.is_ordered() || self.can_stand_in(node) {
+        if !self.knows_agent(node) || self.can_stand_in(node) {
             return true;
         }
         let is_for_step = self.is_drained_by_step(from) || self.is_barred(from, &group.key.name);

@@ -10,12 +10,18 @@ use crate::event::Event;
 use crate::groups::GroupId;
 use crate::groups::elect::Exclusion;
 use crate::groups::group::{Criterion, Group, Pending, PendingKind};
+use crate::operations::condition::Condition;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 
 impl State {
     /// Whether an order may name this node as the next leader.
-    fn check_target(&self, group: &Group, name: &NodeName) -> Result<(), Rejection> {
+    fn check_target(
+        &self,
+        group: &Group,
+        name: &NodeName,
+        mode: TransferMode,
+    ) -> Result<(), Rejection> {
         let node = self
             .node(name)
             .ok_or_else(|| Rejection::UnknownNode { node: name.clone() })?;
@@ -45,6 +51,17 @@ impl State {
             // `admit` has no other reason.
             Err(_) => return Err(refuse(Message::NotContending)),
         }
+        let condition = self.condition_of(name);
+        let is_healthiest = || {
+            let bids = self.bids(group, false, None);
+            bids.iter().all(|it| it.condition <= condition)
+        };
+        let may_lead = condition == Condition::Well
+            || group.holder() == Some(session)
+            || mode == TransferMode::Force && is_healthiest();
+        if !may_lead {
+            return Err(refuse(Message::NotWell));
+        }
         let is_part = group.holder() == Some(session)
             || group.successor().is_some_and(|s| s.session == session);
         if !is_part && !node.has_tenure_room() {
@@ -70,7 +87,7 @@ impl State {
         let id = self.find_group(name)?;
         let group = self.by_id(id);
         if let Some(to) = to {
-            self.check_target(group, to)?;
+            self.check_target(group, to, mode)?;
         }
         let phase = group.phase;
         let from = group.tenure.as_ref().and_then(|t| t.node.clone());

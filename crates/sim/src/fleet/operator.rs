@@ -35,7 +35,16 @@ impl World {
         if self.ordered.len() < 2 && self.strikes(30) {
             self.start_operation();
         }
-        self.has_transfer &= self.freshest().pending.is_some();
+        self.has_transfer &= self.state.groups().any(|it| it.pending.is_some());
+        if self.has_health && !self.has_sidecars && self.strikes(300) {
+            let at = self.random.usize(..self.hosts.len());
+            let transfer = Command::Transfer {
+                group: groups()[0].clone(),
+                to: Some(self.hosts[at].name.clone()),
+                mode: TransferMode::Handover,
+            };
+            self.has_transfer |= self.apply(transfer).is_ok();
+        }
         if self.has_sidecars && self.freshest().phase == Phase::Active && self.strikes(150) {
             let transfer = Command::Transfer {
                 group: groups()[1].clone(),

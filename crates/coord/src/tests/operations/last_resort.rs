@@ -370,3 +370,42 @@ fn leader_returns_if_the_successor_of_its_step_restarts_while_it_stops() {
         store.check_leader(store.nodes[0]);
     }
 }
+
+impl Store {
+    fn transfer_to(&mut self, name: &str, mode: TransferMode) -> Outcome {
+        let (group, to) = (group("a"), Some(node(name)));
+        self.world.apply(Command::Transfer { group, to, mode })
+    }
+}
+
+#[test]
+fn named_successor_that_restarts_must_pass_its_health_check_like_any_other() {
+    let mut store = Store::new();
+    store.set_health(1, NodeHealth::Passing);
+    store.world.expire(&store.nodes[2..]);
+    done(&store.transfer_to("n2", TransferMode::Handover));
+    store.world.expire(&store.nodes[1..2]);
+    let restarted = store.world.open("n2");
+    store.world.contend(restarted, "a");
+    store.world.advance(60_000);
+    store.check_leader(store.nodes[0]);
+    store.nodes[1] = restarted;
+    store.set_health(1, NodeHealth::Passing);
+    store.hand_over();
+    store.check_leader(restarted);
+}
+
+#[test]
+fn transfer_to_an_unhealthy_node_needs_force_and_nobody_healthier() {
+    let failing = || NodeHealth::Failing("empty".into());
+    let is_refused = |it: Outcome| matches!(it, Err(Rejection::NotEligible { .. }));
+    let mut store = Store::new();
+    store.set_health(1, failing());
+    assert!(is_refused(store.transfer_to("n2", TransferMode::Force)));
+    store.set_health(0, failing());
+    store.set_health(2, failing());
+    assert!(is_refused(store.transfer_to("n2", TransferMode::Handover)));
+    done(&store.transfer_to("n2", TransferMode::Force));
+    store.world.release(store.nodes[0], "a", None);
+    store.check_leader(store.nodes[1]);
+}
