@@ -266,9 +266,14 @@ impl Checkers {
             approved,
             once,
             match (envelope, decided) {
-                (Some(envelope), Some(outcome)) => self
-                    .effects
-                    .on_committed(entry, envelope, outcome, &before, state),
+                (Some(envelope), Some(outcome)) => self.effects.on_committed(
+                    entry,
+                    envelope,
+                    outcome,
+                    &self.history,
+                    &before,
+                    state,
+                ),
                 _ => Ok(()),
             },
             match (envelope, decided) {

@@ -14,10 +14,11 @@ impl World {
     /// Applies a large entry: usually soon, sometimes after a long time, but not in the calm.
     pub(crate) fn apply_apart(&mut self, server: usize, entry: Box<LargeEntry>) {
         let is_long = self.random.u8(..30) == 0 && !self.is_calm();
+        let short = Duration::from_millis(1);
         let most = if is_long {
-            self.setup.apply_takes_max
+            self.setup.apply_takes_max.max(short)
         } else {
-            Duration::from_millis(1)
+            short
         };
         let most = u64::try_from(most.as_micros()).expect("short");
         let wait = Duration::from_micros(self.random.u64(10..most));

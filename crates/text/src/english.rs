@@ -106,7 +106,8 @@ pub(crate) fn sentence(message: &M) -> String {
         M::ReleaseName { node } => format!("release the name {node:?}"),
         M::InStep => "a step of an operation needs it to follow".into(),
         M::NotWell => "it is not known to be healthy, so it may lack data; see `quorate op agents`. \
-            `--force` overrides this if no contender is healthier".into(),
+            If it is fit, reload its agent without `[health]`, or `quorate op forget` an agent that \
+            is gone".into(),
         M::InOperation { operation } => format!("operation {operation} works on its data; wait for its end, or cancel it"),
         M::GroupReshards { group } => format!("shard {group:?} is being split or merged; start it afterwards"),
         M::PlanOutdated { group } => format!("the plan has no step for group {group:?}, or that group is gone; make the plan again"),

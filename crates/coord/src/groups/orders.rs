@@ -16,12 +16,7 @@ use crate::state::State;
 
 impl State {
     /// Whether an order may name this node as the next leader.
-    fn check_target(
-        &self,
-        group: &Group,
-        name: &NodeName,
-        mode: TransferMode,
-    ) -> Result<(), Rejection> {
+    fn check_target(&self, group: &Group, name: &NodeName) -> Result<(), Rejection> {
         let node = self
             .node(name)
             .ok_or_else(|| Rejection::UnknownNode { node: name.clone() })?;
@@ -51,15 +46,7 @@ impl State {
             // `admit` has no other reason.
             Err(_) => return Err(refuse(Message::NotContending)),
         }
-        let condition = self.condition_of(name);
-        let is_healthiest = || {
-            let bids = self.bids(group, false, None);
-            bids.iter().all(|it| it.condition <= condition)
-        };
-        let may_lead = condition == Condition::Well
-            || group.holder() == Some(session)
-            || mode == TransferMode::Force && is_healthiest();
-        if !may_lead {
+        if self.condition_of(name) != Condition::Well && group.holder() != Some(session) {
             return Err(refuse(Message::NotWell));
         }
         let is_part = group.holder() == Some(session)
@@ -87,7 +74,7 @@ impl State {
         let id = self.find_group(name)?;
         let group = self.by_id(id);
         if let Some(to) = to {
-            self.check_target(group, to, mode)?;
+            self.check_target(group, to)?;
         }
         let phase = group.phase;
         let from = group.tenure.as_ref().and_then(|t| t.node.clone());

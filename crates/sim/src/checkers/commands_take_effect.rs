@@ -14,8 +14,9 @@ use quorate_types::{
     TenureId, TransferMode,
 };
 
-use super::best_contender_leads::surely_eligible;
+use super::best_contender_leads::surely_electable;
 use super::{Verdict, Violation};
+use crate::step_history::StepHistory;
 
 /// Counts of what was checked.
 #[derive(Debug, Default)]
@@ -29,6 +30,7 @@ pub struct Effects {
 /// An entry, with the states before and after it.
 struct Step<'a> {
     entry: &'a AppliedEntry,
+    history: &'a StepHistory,
     before: &'a State,
     after: &'a State,
 }
@@ -43,12 +45,14 @@ impl Effects {
         entry: &AppliedEntry,
         envelope: &Envelope,
         outcome: &Outcome,
+        history: &StepHistory,
         before: &State,
         after: &State,
     ) -> Verdict {
         let request = &envelope.request;
         let step = Step {
             entry,
+            history,
             before,
             after,
         };
@@ -419,7 +423,7 @@ impl Step<'_> {
                 let found = self.after.group(group);
                 let session = self.after.node(node).and_then(|node| node.session);
                 let is_eligible = found.zip(session).is_some_and(|(group, session)| {
-                    surely_eligible(self.after, group, session).is_some()
+                    surely_electable(self.after, self.history, group, session).is_some()
                 });
                 !is_eligible
             }
@@ -619,7 +623,14 @@ mod tests {
             trace: envelope.trace,
             events,
         };
-        let verdict = Effects::default().on_committed(&entry, &envelope, &outcome, &before, state);
+        let verdict = Effects::default().on_committed(
+            &entry,
+            &envelope,
+            &outcome,
+            &StepHistory::default(),
+            &before,
+            state,
+        );
         assert_eq!(verdict, Ok(()));
         (outcome.unwrap(), entry.events)
     }

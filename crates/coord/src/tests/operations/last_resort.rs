@@ -396,16 +396,15 @@ fn named_successor_that_restarts_must_pass_its_health_check_like_any_other() {
 }
 
 #[test]
-fn transfer_to_an_unhealthy_node_needs_force_and_nobody_healthier() {
-    let failing = || NodeHealth::Failing("empty".into());
-    let is_refused = |it: Outcome| matches!(it, Err(Rejection::NotEligible { .. }));
+fn transfer_to_an_unhealthy_node_is_refused_until_its_health_command_is_gone() {
     let mut store = Store::new();
-    store.set_health(1, failing());
-    assert!(is_refused(store.transfer_to("n2", TransferMode::Force)));
-    store.set_health(0, failing());
-    store.set_health(2, failing());
-    assert!(is_refused(store.transfer_to("n2", TransferMode::Handover)));
-    done(&store.transfer_to("n2", TransferMode::Force));
-    store.world.release(store.nodes[0], "a", None);
+    store.set_health(1, NodeHealth::Failing("empty".into()));
+    for mode in [TransferMode::Handover, TransferMode::Force] {
+        let outcome = store.transfer_to("n2", mode);
+        assert!(matches!(outcome, Err(Rejection::NotEligible { .. })));
+    }
+    store.set_health(1, NodeHealth::Unchecked);
+    done(&store.transfer_to("n2", TransferMode::Handover));
+    store.hand_over();
     store.check_leader(store.nodes[1]);
 }
