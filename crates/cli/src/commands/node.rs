@@ -293,9 +293,13 @@ async fn unsettled_after(
 ) -> anyhow::Result<Vec<GroupName>> {
     let mut groups = Vec::new();
     for state in watching.follower().states().filter(|it| is_electing(it)) {
-        let history = client.explain_group(&state.name).await?.history;
-        let last = history.iter().find_map(|it| it.node.as_ref());
-        groups.extend((last == Some(node)).then(|| state.name.clone()));
+        let why = client.explain_group(&state.name).await?;
+        let may_return = match why.history.iter().find_map(|it| it.node.as_ref()) {
+            Some(last) => last == node,
+            // Failed polls have pushed the last leader out of the history.
+            None => why.contenders.iter().any(|it| it.node == *node),
+        };
+        groups.extend(may_return.then(|| state.name.clone()));
     }
     Ok(groups)
 }

@@ -396,7 +396,7 @@ impl State {
     }
 
     /// A preparing contender is not believed yet, so an order to leave it applies at once, if
-    /// somebody else is eligible.
+    /// somebody else is eligible and well.
     fn settle_preparing(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.by_id(id);
         let is_left = group.pending.as_ref().is_some_and(|p| {
@@ -408,6 +408,7 @@ impl State {
             && self
                 .choose(group, group.is_prepared_for(), group.holder())
                 .is_some_and(|(bid, _)| !bid.last)
+            && !self.awaits_healthy_successor(group)
         {
             self.end_tenure(cx, id, Cause::Ordered, None);
         }

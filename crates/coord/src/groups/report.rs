@@ -88,6 +88,7 @@ impl State {
                 // A released position has no token, so a deposed leader's longer tail would seem to
                 // have reached it.
                 let has_tokens = self.poll_memory(id).is_some_and(|it| it.has_tokens);
+                self.keep_needed_leader(cx, id);
                 self.end_tenure(cx, id, Cause::Released, position.filter(|_| !has_tokens));
                 Ok(())
             }

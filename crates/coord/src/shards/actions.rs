@@ -17,6 +17,7 @@ use super::requests::Trigger;
 use super::{REPLICAS_MAX, Replica, ReplicaPhase, Shard};
 use crate::context::Context;
 use crate::groups::GroupId;
+use crate::operations::condition::Condition;
 use crate::state::State;
 
 /// One step of a plan for shards. Positions are encoded: add variants at the end.
@@ -274,6 +275,7 @@ impl State {
         let can_lead = |replica: &&Replica| {
             let standing = self.standing_for(id, &replica.node);
             self.is_open(&replica.node)
+                && self.condition_of(&replica.node) == Condition::Well
                 && !self.is_restarting(&replica.node)
                 && !self.is_outsider(id, &replica.node)
                 && standing.is_some_and(|(session, withdraws)| {
@@ -375,6 +377,16 @@ impl State {
                 shard.replicas[at].phase = ReplicaPhase::Surplus;
             });
             self.request_placement(cx, &self.shards.shards[&id].set.clone(), Trigger::Hosts);
+        }
+    }
+
+    /// Keeps the leaving replica of a leader that releases, if the others cannot stand in after
+    /// all. This cannot wait for the planner: the release elects the next leader.
+    pub(crate) fn keep_needed_leader(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let group = self.by_id(id);
+        let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
+        if let Some(node) = leader.filter(|it| self.is_leaving(id, it)).cloned() {
+            self.step_replica(cx, &group.key.name.clone(), &node, ReplicaStep::Keep);
         }
     }
 

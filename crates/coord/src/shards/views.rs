@@ -8,6 +8,7 @@ use quorate_types::{
 
 use crate::context::Context;
 use crate::groups::GroupId;
+use crate::operations::condition::Condition;
 use crate::reply::Rejection;
 use crate::shards::{Replica, ReplicaPhase, Shard};
 use crate::state::State;
@@ -155,7 +156,8 @@ impl State {
         let closed = shard
             .wanted()
             .find_map(|node| match self.node(node)?.admission {
-                NodeAdmission::Open => None,
+                NodeAdmission::Open => (self.condition_of(node) < Condition::Well)
+                    .then(|| format!("node {node:?} is healthy; see `quorate op agents`")),
                 NodeAdmission::Cordoned => Some(format!("node {node:?} is no longer cordoned")),
                 NodeAdmission::Draining => Some(format!("node {node:?} is no longer drained")),
             });

@@ -157,10 +157,9 @@ fn held_handover(state: &coord::State, group: &coord::Group) -> Option<String> {
         ))
     } else {
         (waits && state.awaits_healthy_successor(group)).then(|| {
-            format!(
-                "the handover waits: no other open node is known to be healthy. \
-                 See `quorate op agents`; `quorate group transfer {name} --to NODE` does not wait"
-            )
+            "the handover waits: no other open node is known to be healthy. See `quorate op \
+             agents`; if a check is broken, reload its agent without `[health]`"
+                .to_owned()
         })
     }
 }

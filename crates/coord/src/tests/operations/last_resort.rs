@@ -408,3 +408,34 @@ fn transfer_to_an_unhealthy_node_is_refused_until_its_health_command_is_gone() {
     store.hand_over();
     store.check_leader(store.nodes[1]);
 }
+
+#[test]
+fn node_that_prepares_is_not_left_for_an_unhealthy_one() {
+    let drain = Command::AdmitNode {
+        node: node("n2"),
+        admission: NodeAdmission::Draining,
+    };
+    let transfer = Command::Transfer {
+        group: group("r"),
+        to: None,
+        mode: TransferMode::Handover,
+    };
+    for orders in [vec![drain.clone()], vec![drain, transfer]] {
+        let mut store = Store::with_readiness();
+        let [second, third] = [store.nodes[1], store.nodes[2]];
+        store.world.contend(third, "r");
+        store.set_health(2, NodeHealth::Failing("empty".into()));
+        store.world.expire(&store.nodes[..1]);
+        for order in orders {
+            done(&store.world.apply(order));
+            store.world.check("r", Phase::Preparing, Some(second));
+        }
+        store.world.report_done(second, "r", ready());
+        store.world.advance(60_000);
+        store.world.check("r", Phase::Active, Some(second));
+        store.set_health(2, NodeHealth::Passing);
+        store.world.advance(1_000);
+        store.world.release(second, "r", None);
+        store.world.check("r", Phase::Preparing, Some(third));
+    }
+}

@@ -1,9 +1,9 @@
 //! Plans that are late, wrong or cut short.
 
-use quorate_types::NodeName;
+use quorate_types::{NodeHealth, NodeName};
 
 use super::*;
-use crate::{ReplicaStep, Reply, ShardAction, ShardCommand};
+use crate::{OperationCommand, ReplicaStep, Reply, ShardAction, ShardCommand};
 
 impl Fleet {
     fn takes(&mut self, action: ShardAction) -> bool {
@@ -11,6 +11,20 @@ impl Fleet {
             .world
             .apply(Command::Shards(ShardCommand::Planned(vec![action])));
         matches!(outcome.unwrap(), Reply::Moving { moves: 1, .. })
+    }
+
+    fn set_health(&mut self, name: &str, health: NodeHealth) {
+        let session = self.sessions[name];
+        let offer = OperationCommand::Offer {
+            session,
+            node: node(name),
+            labels: [].into(),
+            commands: [].into(),
+            health,
+            service_start: session.created,
+            seq: 0,
+        };
+        done(&self.world.apply(Command::Operations(offer)));
     }
 
     fn nodes_of(&self, shard: &str) -> Vec<&str> {
@@ -89,6 +103,31 @@ fn retiring() -> Fleet {
     fleet.react();
     assert!(fleet.steps("a1", ReplicaStep::Retire));
     fleet
+}
+
+#[test]
+fn unhealthy_replica_does_not_make_another_dispensable() {
+    let mut fleet = unplanned();
+    assert!(fleet.assigns(&["a2", "b1"]) && fleet.steps("a2", ReplicaStep::Load));
+    fleet.react();
+    fleet.set_health("a2", NodeHealth::Failing("empty".into()));
+    assert!(!fleet.steps("a1", ReplicaStep::Retire));
+    fleet.set_health("a2", NodeHealth::Passing);
+    assert!(fleet.steps("a1", ReplicaStep::Retire));
+    fleet.world.answer_all();
+    fleet.set_health("a2", NodeHealth::Failing("empty".into()));
+    assert!(!fleet.steps("a1", ReplicaStep::Remove) && fleet.steps("a1", ReplicaStep::Keep));
+}
+
+#[test]
+fn leaving_leader_returns_if_the_others_fail_just_before_its_release() {
+    let mut fleet = retiring();
+    for name in ["a2", "b1"] {
+        fleet.set_health(name, NodeHealth::Failing("empty".into()));
+    }
+    let a1 = fleet.sessions["a1"];
+    fleet.world.release(a1, "s/0000", None);
+    fleet.world.check("s/0000", Phase::Active, Some(a1));
 }
 
 #[test]
