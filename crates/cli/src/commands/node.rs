@@ -248,7 +248,7 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
     let (median, max) = median_and_max(moves.iter().map(|moved| moved.gap).collect());
     if left > 0 {
         let message = format!(
-            "{}: it still holds {left} groups after {}; {} moved",
+            "{}: it still holds {left} groups, or may get them back, after {}; {} moved",
             what(),
             human(context.timeout()),
             moves.len()
@@ -285,7 +285,7 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
     context.done(&drained, &sentence)
 }
 
-/// The groups that a node led last and whose election is under way. They may return to it.
+/// The groups whose election is under way, and that may return to a node that led them.
 async fn unsettled_after(
     client: &Client,
     watching: &Watching,
@@ -294,11 +294,10 @@ async fn unsettled_after(
     let mut groups = Vec::new();
     for state in watching.follower().states().filter(|it| is_electing(it)) {
         let why = client.explain_group(&state.name).await?;
-        let may_return = match why.history.iter().find_map(|it| it.node.as_ref()) {
-            Some(last) => last == node,
-            // Failed polls have pushed the last leader out of the history.
-            None => why.contenders.iter().any(|it| it.node == *node),
-        };
+        // The history does not say who led, and failed elections push that tenure out of it.
+        let may_have_led = why.history.iter().any(|it| it.node.as_ref() == Some(node))
+            || why.history.last().is_some_and(|it| it.number.0 > 1);
+        let may_return = may_have_led && why.contenders.iter().any(|it| it.node == *node);
         groups.extend(may_return.then(|| state.name.clone()));
     }
     Ok(groups)

@@ -258,14 +258,23 @@ impl State {
     }
 
     /// Returns `usual` if it is well. Otherwise prefers a healthier contender that only a step
-    /// excludes. If nobody is well, the leader that released returns. `is_fresh` says whether a
-    /// contender has the newest data.
+    /// excludes. If nobody is well, or its successors fail, the leader that released returns.
+    /// `is_fresh` says whether a contender has the newest data.
     pub(super) fn or_last_resort(
         &self,
         group: &Group,
         usual: Option<(Bid, Criterion)>,
         is_fresh: impl Fn(SessionId) -> bool,
     ) -> Option<(Bid, Criterion)> {
+        let back = || {
+            let bid = self.bid_to_return(group)?;
+            (is_fresh(bid.session) && self.is_spared(&bid.node, group))
+                .then_some((bid, Criterion::Only))
+        };
+        let is_ordered = usual.as_ref().is_some_and(|(bid, _)| bid.ordered);
+        if !is_ordered && let Some(back) = group.has_failed_handover().then(back).flatten() {
+            return Some(back);
+        }
         let condition = usual.as_ref().map(|(bid, _)| bid.condition);
         // An election that ends a handover demands what the handover did. A poll's answer is enough.
         let is_well = |(bid, _): &(Bid, Criterion)| {
@@ -289,10 +298,7 @@ impl State {
         if other.as_ref().is_some_and(is_well) {
             return other;
         }
-        let back = self
-            .bid_to_return(group)
-            .filter(|it| is_fresh(it.session) && self.is_spared(&it.node, group));
-        back.map(|bid| (bid, Criterion::Only)).or(other)
+        back().or(other)
     }
 
     fn bid_of(

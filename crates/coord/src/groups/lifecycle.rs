@@ -21,7 +21,8 @@ use crate::groups::depose::reports_to_keep;
 use crate::groups::elect::Bid;
 use crate::groups::footprint::Changed;
 use crate::groups::group::{
-    COOLDOWNS_MAX, Cooldown, Criterion, GroupBody, HISTORY_MAX, PastTenure, PendingKind, Tenure,
+    COOLDOWNS_MAX, Cooldown, Criterion, GroupBody, HISTORY_MAX, PastTenure, Pending, PendingKind,
+    Tenure,
 };
 use crate::groups::rare::RareMap;
 use crate::state::State;
@@ -172,6 +173,7 @@ impl State {
         }
         self.direct(cx, holder, &key, kind);
         self.hand_back(cx, id);
+        self.pause_failed_handover(id);
     }
 
     pub(super) fn direct_prepare(&mut self, cx: &mut Context<'_>, id: GroupId) {
@@ -215,6 +217,7 @@ impl State {
         let now = self.cluster_time;
         self.note_voters(id);
         self.note_release(id, cause);
+        let orders_lapse = self.has_planners();
         let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);
@@ -245,6 +248,15 @@ impl State {
             }
             if let Some(node) = &tenure.node {
                 judge(group, node, &tenure, now, cause);
+                // An order overrides the cool-down, so its node would be elected for ever.
+                let is_named = |it: &Pending| it.to.as_ref() == Some(node);
+                if orders_lapse
+                    && tenure.activated_at.is_none()
+                    && cause != Cause::Ordered
+                    && group.pending.as_deref().is_some_and(is_named)
+                {
+                    group.pending = None;
+                }
             }
             if cause == Cause::Released {
                 group.heir.clone_from(&tenure.successor);

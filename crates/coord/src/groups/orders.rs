@@ -117,8 +117,8 @@ impl State {
         cx.changed = true;
         cx.dirty.insert(id);
         match (phase, mode) {
-            (Phase::Preparing, TransferMode::Handover)
-                if self.awaits_healthy_successor(self.by_id(id)) => {}
+            // Settling ends the tenure if there is a successor.
+            (Phase::Preparing, TransferMode::Handover) if self.has_planners() => {}
             (Phase::Polling | Phase::Preparing, _) => self.end_tenure(cx, id, Cause::Ordered, None),
             (Phase::Active | Phase::Draining, TransferMode::Force) => {
                 self.revoke_tenure(cx, id, Cause::Ordered);

@@ -131,6 +131,15 @@ impl Best {
         if has_returned && heir.is_some_and(|it| history.may_be_down(after, it)) {
             return Ok(());
         }
+        // With agents, the last leader returns after two successors have failed to prepare.
+        let failed = (group.history.iter().rev())
+            .take_while(|it| it.activated_at.is_none() && it.node.as_ref() != Some(winner));
+        if earlier.is_some_and(|it| it.holder_last.as_ref() == Some(winner))
+            && after.known_agents().next().is_some()
+            && failed.filter(|it| it.node.is_some()).count() >= 2
+        {
+            return Ok(());
+        }
         let left = left_by(entry, earlier, key);
         let holder = held.holder.expect("an elected tenure has a holder");
         for session in group.contenders.keys().filter(|other| **other != holder) {

@@ -222,9 +222,14 @@ impl TransferArgs {
                 what(),
                 human(context.timeout())
             );
-            let hint = format!(
-                "it continues: `quorate why {name}` shows its progress; `quorate group transfer {name} --abort` cancels it"
-            );
+            let view = client.get_group(&name).await;
+            let hint = if view.is_ok_and(|it| !it.group.transfer_pending) {
+                format!("it is no longer pending; `quorate why {name}` shows what happened")
+            } else {
+                format!(
+                    "it continues: `quorate why {name}` shows its progress; `quorate group transfer {name} --abort` cancels it"
+                )
+            };
             return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
         };
         let moved = moved.with_context(what)?;

@@ -439,3 +439,63 @@ fn node_that_prepares_is_not_left_for_an_unhealthy_one() {
         store.world.check("r", Phase::Preparing, Some(third));
     }
 }
+
+fn transfer_r(to: Option<&str>) -> Command {
+    Command::Transfer {
+        group: group("r"),
+        to: to.map(node),
+        mode: TransferMode::Handover,
+    }
+}
+
+#[test]
+fn node_that_prepares_is_not_left_for_nobody() {
+    for admission in [NodeAdmission::Cordoned, NodeAdmission::Draining] {
+        let mut store = Store::with_readiness();
+        let second = store.nodes[1];
+        store.world.expire(&store.nodes[..1]);
+        let node = node("n2");
+        done(&store.world.apply(Command::AdmitNode { node, admission }));
+        done(&store.world.apply(transfer_r(None)));
+        store.world.report_done(second, "r", ready());
+        store.world.check("r", Phase::Active, Some(second));
+    }
+}
+
+#[test]
+fn leader_returns_and_serves_after_two_successors_have_failed_to_prepare() {
+    let drain = Command::AdmitNode {
+        node: node("n1"),
+        admission: NodeAdmission::Draining,
+    };
+    for order in [drain, transfer_r(None)] {
+        let mut store = Store::with_readiness();
+        let first = store.nodes[0];
+        store.world.contend(store.nodes[2], "r");
+        done(&store.world.apply(order));
+        store.world.release(first, "r", None);
+        let deadline = store.world.group("r").spec.prepare_deadline_ms;
+        assert!(deadline > store.world.group("r").spec.cooldown_ms);
+        for _ in 0..2 {
+            assert_ne!(store.world.group("r").holder(), Some(first.id));
+            store.world.advance(deadline);
+        }
+        store.world.report_done(first, "r", ready());
+        store.world.advance(59_000);
+        store.world.check("r", Phase::Active, Some(first));
+        store.world.advance(1_000);
+        store.world.check("r", Phase::Draining, Some(first));
+    }
+}
+
+#[test]
+fn transfer_lapses_when_the_node_that_it_names_fails_to_prepare() {
+    let mut store = Store::with_readiness();
+    let [first, second] = [store.nodes[0], store.nodes[1]];
+    done(&store.world.apply(transfer_r(Some("n2"))));
+    store.world.release(first, "r", None);
+    store.world.report_done(second, "r", Report::Failed);
+    store.world.report_done(first, "r", ready());
+    store.world.advance(600_000);
+    store.world.check("r", Phase::Active, Some(first));
+}
