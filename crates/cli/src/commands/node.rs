@@ -285,19 +285,25 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
     context.done(&drained, &sentence)
 }
 
-/// The groups whose election is under way, and that may return to a node that led them.
+/// The groups without a leader that may return to a node that led them.
 async fn unsettled_after(
     client: &Client,
     watching: &Watching,
     node: &NodeName,
 ) -> anyhow::Result<Vec<GroupName>> {
     let mut groups = Vec::new();
-    for state in watching.follower().states().filter(|it| is_electing(it)) {
+    for state in watching
+        .follower()
+        .states()
+        .filter(|it| it.leader().is_none())
+    {
         let why = client.explain_group(&state.name).await?;
         // The history does not say who led, and failed elections push that tenure out of it.
         let may_have_led = why.history.iter().any(|it| it.node.as_ref() == Some(node))
             || why.history.last().is_some_and(|it| it.number.0 > 1);
-        let may_return = may_have_led && why.contenders.iter().any(|it| it.node == *node);
+        let own = why.contenders.iter().find(|it| it.node == *node);
+        let may_return =
+            may_have_led && own.is_some_and(|it| is_electing(state) || it.cooldown_left_ms > 0);
         groups.extend(may_return.then(|| state.name.clone()));
     }
     Ok(groups)

@@ -10,7 +10,7 @@ use std::cmp::Ordering;
 use quorate_types::{ClusterTime, GroupName, NodeAdmission, NodeName, SessionId, stable_hash};
 use serde::{Deserialize, Serialize};
 
-use crate::groups::group::{Contender, Criterion, Group};
+use crate::groups::group::{Contender, Cooldown, Criterion, Group};
 use crate::operations::condition::Condition;
 use crate::sessions::Node;
 use crate::state::State;
@@ -258,23 +258,14 @@ impl State {
     }
 
     /// Returns `usual` if it is well. Otherwise prefers a healthier contender that only a step
-    /// excludes. If nobody is well, or its successors fail, the leader that released returns.
-    /// `is_fresh` says whether a contender has the newest data.
+    /// excludes. If nobody is well, the leader that released returns. `is_fresh` says whether a
+    /// contender has the newest data.
     pub(super) fn or_last_resort(
         &self,
         group: &Group,
         usual: Option<(Bid, Criterion)>,
         is_fresh: impl Fn(SessionId) -> bool,
     ) -> Option<(Bid, Criterion)> {
-        let back = || {
-            let bid = self.bid_to_return(group)?;
-            (is_fresh(bid.session) && self.is_spared(&bid.node, group))
-                .then_some((bid, Criterion::Only))
-        };
-        let is_ordered = usual.as_ref().is_some_and(|(bid, _)| bid.ordered);
-        if !is_ordered && let Some(back) = group.has_failed_handover().then(back).flatten() {
-            return Some(back);
-        }
         let condition = usual.as_ref().map(|(bid, _)| bid.condition);
         // An election that ends a handover demands what the handover did. A poll's answer is enough.
         let is_well = |(bid, _): &(Bid, Criterion)| {
@@ -298,7 +289,13 @@ impl State {
         if other.as_ref().is_some_and(is_well) {
             return other;
         }
-        back().or(other)
+        let back = self
+            .bid_to_return(group)
+            .filter(|it| is_fresh(it.session) && self.is_spared(&it.node, group));
+        // A node that was only slow has more claim to the data than one that may be empty.
+        let is_slow = matches!(&other, Some((bid, _)) if bid.condition == Condition::Unready);
+        let back = back.filter(|it| !is_slow || it.condition > Condition::Failing);
+        back.map(|bid| (bid, Criterion::Only)).or(other)
     }
 
     fn bid_of(
@@ -324,9 +321,29 @@ impl State {
                 name if !ordered && self.is_unsteady(name) && self.has_replica_set(group.id) => {
                     Condition::Failing
                 }
+                name if !ordered && self.is_unready(group, name) => {
+                    self.condition_of(name).min(Condition::Unready)
+                }
                 name => self.condition_of(name),
             },
         }
+    }
+
+    /// Until when a node that failed to prepare gets no handover, in a group with agents. Its
+    /// cool-down alone may end while the next node fails, so that the two take turns for ever. It
+    /// stays electable, because the leader may die.
+    fn unready_until(&self, group: &Group, cooldown: &Cooldown) -> Option<ClusterTime> {
+        let round = (group.spec.prepare_deadline_ms).saturating_mul(group.contenders.len() as u64);
+        (cooldown.strict && self.has_planners() && self.has_agents(group)).then(|| {
+            cooldown
+                .until
+                .plus_ms(round.max(group.spec.cooldown_max_ms))
+        })
+    }
+
+    fn is_unready(&self, group: &Group, node: &NodeName) -> bool {
+        let until = (group.cooldown(node)).and_then(|it| self.unready_until(group, it));
+        until > Some(self.cluster_time)
     }
 
     /// The holder's bid for its own group, whose load is counted once.
@@ -366,17 +383,15 @@ impl State {
         best(self.bids(group, prepares, save), &group.key.name)
     }
 
-    /// When the first contender that is cooling down here may be elected again.
+    /// When the first contender that is cooling down here may be elected again, or succeed.
     pub(crate) fn cooldown_end(&self, group: &Group) -> Option<ClusterTime> {
         let standing = |node: &NodeName| {
             let session = self.node(node).and_then(|n| n.session);
             session.is_some_and(|s| group.contenders.contains_key(&s))
         };
-        let ends = group
-            .cooldowns
-            .iter()
-            .filter(|c| c.until > self.cluster_time && standing(&c.node));
-        ends.map(|c| c.until).min()
+        let cooldowns = group.cooldowns.iter().filter(|c| standing(&c.node));
+        let ends = cooldowns.flat_map(|c| [Some(c.until), self.unready_until(group, c)]);
+        ends.flatten().filter(|it| *it > self.cluster_time).min()
     }
 }
 

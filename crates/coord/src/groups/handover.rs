@@ -72,6 +72,9 @@ impl State {
     /// successor must be well.
     fn may_succeed(&self, group: &Group, from: &NodeName, successor: &Bid) -> bool {
         let node = &successor.node;
+        if successor.condition == Condition::Unready {
+            return false;
+        }
         if !self.knows_agent(node) || self.can_stand_in(node) {
             return true;
         }
@@ -128,7 +131,9 @@ impl State {
         }
         let mut bids = self.bids(group, group.is_prepared_for(), Some(holder));
         let is_well = |node: &_| self.condition_of(node) == Condition::Well;
-        bids.retain(|bid| bid.priority > priority && is_well(&bid.node));
+        bids.retain(|bid| {
+            bid.priority > priority && is_well(&bid.node) && bid.condition != Condition::Unready
+        });
         best(bids, &group.key.name).map(|(bid, _)| bid)
     }
 

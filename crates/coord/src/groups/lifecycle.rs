@@ -173,7 +173,6 @@ impl State {
         }
         self.direct(cx, holder, &key, kind);
         self.hand_back(cx, id);
-        self.pause_failed_handover(id);
     }
 
     pub(super) fn direct_prepare(&mut self, cx: &mut Context<'_>, id: GroupId) {
@@ -408,7 +407,7 @@ impl State {
     }
 
     /// A preparing contender is not believed yet, so an order to leave it applies at once, if
-    /// somebody else is eligible and well.
+    /// somebody else is eligible. In a group with agents it waits: only a handover checks health.
     fn settle_preparing(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.by_id(id);
         let is_left = group.pending.as_ref().is_some_and(|p| {
@@ -420,7 +419,7 @@ impl State {
             && self
                 .choose(group, group.is_prepared_for(), group.holder())
                 .is_some_and(|(bid, _)| !bid.last)
-            && !self.awaits_healthy_successor(group)
+            && !(self.has_planners() && self.has_agents(group))
         {
             self.end_tenure(cx, id, Cause::Ordered, None);
         }

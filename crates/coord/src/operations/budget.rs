@@ -328,7 +328,7 @@ fn poll_needs(state: &State, group: &Group, node: &NodeName) -> bool {
             .last()
             .is_some_and(|it| it.cause == Cause::Overdue && it.node.is_none());
     let may_mend = is_stuck && (state.fails_health(node) || state.is_taken(node));
-    is_due && state.has_inferred_voters(group) && !may_mend
+    is_due && state.has_inferred_voters(group) && !may_mend || state.awaits_all_members(group.id)
 }
 
 fn strands<'a>(
@@ -410,6 +410,16 @@ impl State {
                     && may_restart(operation.planned_at(at))
             })
         })
+    }
+
+    /// Whether a step that may restart a node is under way there, or may be tried again.
+    pub(crate) fn may_be_restarted(&self, node: &NodeName) -> bool {
+        self.is_restarting(node)
+            || self.running_operations().any(|(_, operation)| {
+                operation.steps.unsettled().any(|(at, step)| {
+                    step.node.as_ref() == Some(node) && may_restart(operation.planned_at(at))
+                })
+            })
     }
 
     /// Whether a step's command was ordered, and its node has not been seen back since.

@@ -11,6 +11,8 @@ pub(crate) enum Condition {
     Failing,
     /// Its last pass may be out of date, or a step may have killed its process.
     Unknown,
+    /// It is well, but has lately failed to prepare in the group in question. Only bids have this.
+    Unready,
     /// No problem is known. This includes every node that never had an agent.
     Well,
 }

@@ -276,7 +276,7 @@ impl State {
             let standing = self.standing_for(id, &replica.node);
             self.is_open(&replica.node)
                 && self.condition_of(&replica.node) == Condition::Well
-                && !self.is_restarting(&replica.node)
+                && !self.may_be_restarted(&replica.node)
                 && !self.is_outsider(id, &replica.node)
                 && standing.is_some_and(|(session, withdraws)| {
                     !withdraws && self.unrevoked(session).is_ok()
@@ -418,7 +418,7 @@ impl State {
     }
 
     /// The node that is to take over a merging shard, once both are on the same nodes.
-    fn merge_leader(&self, name: &GroupName) -> Option<NodeName> {
+    pub(super) fn merge_leader(&self, name: &GroupName) -> Option<NodeName> {
         let leader = |name: &GroupName| {
             let group = self.group(name).filter(|it| it.phase == Phase::Active)?;
             group.tenure.as_ref()?.node.clone()

@@ -172,7 +172,7 @@ impl State {
             && others.len() >= spec.replicas as usize
             && others
                 .iter()
-                .all(|it| self.stands(id, it) && !self.is_restarting(&it.node))
+                .all(|it| self.stands(id, it) && !self.may_be_restarted(&it.node))
             && others.iter().any(|it| self.is_open(&it.node))
     }
 

@@ -283,8 +283,18 @@ fn advance_moves(draft: &mut Draft<ShardAction>) {
                 });
             }
         }
-        if shard.merges_into.is_some() {
-            draft.propose(ShardAction::Unite { shard: name() });
+        if let Some(to) = shard
+            .merges_into
+            .as_ref()
+            .and_then(|_| state.merge_leader(&name()))
+        {
+            // A named transfer overrides the cool-down, and each try leaves the shard unled.
+            let group = state.by_id(id);
+            let failed = group.cooldown(&to).filter(|it| it.strict);
+            match failed.map(|it| it.until.plus_ms(group.spec.cooldown_max_ms)) {
+                Some(at) if at > state.cluster_time => draft.wake_by(at),
+                _ => drop(draft.propose(ShardAction::Unite { shard: name() })),
+            }
         }
         plan_set(draft, &state, id);
         if draft.actions.len() >= enough {

@@ -158,6 +158,11 @@ impl State {
         self.shards.replica_sets.memberships.contains_key(&id)
     }
 
+    /// Whether a restored shard has yet to have its first poll, which all members must answer.
+    pub(crate) fn awaits_all_members(&self, id: GroupId) -> bool {
+        self.membership_of(id).is_some_and(|it| it.is_restored)
+    }
+
     /// Refuses a policy for one shard. W follows the set's spec, so it would have no effect.
     pub(crate) fn check_policy_of_shard(
         &self,

@@ -157,8 +157,9 @@ fn held_handover(state: &coord::State, group: &coord::Group) -> Option<String> {
         ))
     } else {
         (waits && state.awaits_healthy_successor(group)).then(|| {
-            "the handover waits: no other open node is known to be healthy. See `quorate op \
-             agents`; if a check is broken, reload its agent without `[health]`"
+            "the handover waits: no other open node is known to be healthy, or it has just failed to \
+             prepare. See `quorate op agents`; if a check is broken, reload its agent without \
+             `[health]`"
                 .to_owned()
         })
     }

@@ -35,14 +35,21 @@ pub(crate) fn surely_eligible<'a>(
     eligible(state, group, session).filter(is_unlimited)
 }
 
-/// Like [`surely_eligible`], but not a session that a step may have killed, which goes last.
+/// Like [`surely_eligible`], but not a session that a step may have killed. Nor, where agents
+/// run, a node that has failed to prepare. Both go last.
 pub(super) fn surely_electable<'a>(
     state: &'a State,
     history: &StepHistory,
     group: &Group,
     session: SessionId,
 ) -> Option<&'a Node> {
-    surely_eligible(state, group, session).filter(|node| !history.may_have_killed(node))
+    let has_failed = |node: &Node| {
+        let mut cooldowns = group.cooldowns.iter();
+        state.known_agents().next().is_some()
+            && cooldowns.any(|it| it.strict && it.node == node.spec.name)
+    };
+    surely_eligible(state, group, session)
+        .filter(|node| !history.may_have_killed(node) && !has_failed(node))
 }
 
 /// The node of a contender that may lead the group if its limits allow.
@@ -129,15 +136,6 @@ impl Best {
             earlier.and_then(|group| after.node(&group.tenure.as_ref()?.successor.as_ref()?.node));
         let has_returned = earlier.and_then(|it| it.holder()) == held.holder;
         if has_returned && heir.is_some_and(|it| history.may_be_down(after, it)) {
-            return Ok(());
-        }
-        // With agents, the last leader returns after two successors have failed to prepare.
-        let failed = (group.history.iter().rev())
-            .take_while(|it| it.activated_at.is_none() && it.node.as_ref() != Some(winner));
-        if earlier.is_some_and(|it| it.holder_last.as_ref() == Some(winner))
-            && after.known_agents().next().is_some()
-            && failed.filter(|it| it.node.is_some()).count() >= 2
-        {
             return Ok(());
         }
         let left = left_by(entry, earlier, key);

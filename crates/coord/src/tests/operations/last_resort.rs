@@ -481,9 +481,9 @@ fn leader_returns_and_serves_after_two_successors_have_failed_to_prepare() {
             store.world.advance(deadline);
         }
         store.world.report_done(first, "r", ready());
-        store.world.advance(59_000);
+        store.world.advance(54_000);
         store.world.check("r", Phase::Active, Some(first));
-        store.world.advance(1_000);
+        store.world.advance(2_000);
         store.world.check("r", Phase::Draining, Some(first));
     }
 }
@@ -498,4 +498,20 @@ fn transfer_lapses_when_the_node_that_it_names_fails_to_prepare() {
     store.world.report_done(first, "r", ready());
     store.world.advance(600_000);
     store.world.check("r", Phase::Active, Some(first));
+}
+
+#[test]
+fn empty_leader_does_not_return_ahead_of_a_successor_that_was_only_slow() {
+    let mut store = Store::with_readiness();
+    let first = store.nodes[0];
+    store.world.contend(store.nodes[2], "r");
+    done(&store.world.apply(transfer_r(None)));
+    store.world.release(first, "r", None);
+    store.set_health(0, NodeHealth::Failing("empty".into()));
+    for _ in 0..4 {
+        store
+            .world
+            .advance(store.world.group("r").spec.prepare_deadline_ms);
+        assert_ne!(store.world.group("r").holder(), Some(first.id));
+    }
 }

@@ -941,3 +941,39 @@ fn split_is_called_off_after_three_tries() {
     stores.run(8);
     assert!(!stores.is_giving(LOWER) && stores.world.state.shard(&group(UPPER)).is_none());
 }
+
+#[test]
+fn step_takes_no_member_of_a_restored_set_before_its_first_poll() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let restored = stores.world.state.clone().restored(&Restore {
+        ttl_ms_longest: 60_000,
+        drift: DriftBound::default(),
+    });
+    stores.world.adopt(restored);
+    for name in ["a", "b", "c"] {
+        stores.join(name, Vec::new());
+    }
+    stores.run(5);
+    assert!(!stores.restart("b"));
+}
+
+#[test]
+fn move_does_not_rely_on_a_node_whose_restart_is_tried_again() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    stores.join("d", Vec::new());
+    stores.run(20);
+    assert!(stores.restart("d"));
+    let session = stores.sessions["d"];
+    let order = stores.world.state.orders_for(session.id).remove(0);
+    done(&stores.world.apply(Command::ReportStep {
+        session,
+        operation: order.operation,
+        step: order.step,
+        attempt: order.attempt,
+        result: quorate_types::StepResult::Failed("no".into()),
+    }));
+    stores.steer(ShardOrder::Drain { node: node("c") });
+    stores.run(80);
+    let replicas = &stores.world.state.shard(&group(LOWER)).unwrap().replicas;
+    assert!(replicas.iter().any(|it| it.node == node("c")));
+}
