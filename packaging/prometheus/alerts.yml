@@ -148,3 +148,33 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes are unhealthy: see quorate op agents."
+      - alert: QuorateDatabaseNoPrimary
+        expr: max by (job, cluster, set) (quorate_database_primary) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.set }} has no primary: see quorate redis status."
+      - alert: QuorateDatabaseUnhealthy
+        expr: quorate_database_healthy == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.set }} at {{ $labels.instance }} is down or not in sync: see quorate redis status."
+      - alert: QuorateDatabaseNoFailover
+        expr: max by (job, cluster, set) (quorate_database_failover_possible) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.set }} would not survive the loss of its primary: ask SENTINEL CKQUORUM."
+      - alert: QuorateDatabaseOnPromises
+        expr: quorate_database_on_promises == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The primary of {{ $labels.set }} reaches no Quorate server, and cannot be replaced."
+      - alert: QuorateDatabaseUnfenced
+        expr: quorate_database_up == 1 and quorate_database_fenced == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.set }} at {{ $labels.instance }} runs without the fence."

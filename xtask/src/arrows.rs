@@ -47,7 +47,9 @@ const TABLE: &[Row] = &[
         ],
     ),
     row("client", &["types", "wire"]),
-    row("agent", &["times", "client"]),
+    row("failover", &["types"]),
+    row("fence", &[]),
+    row("agent", &["times", "client", "failover"]),
     row("store", &["client"]),
     // The SDK's API uses `types` and `wire`; `member plan` gets quorum shapes from `consensus`.
     row(
@@ -62,6 +64,8 @@ const TABLE: &[Row] = &[
             "client",
             "server",
             "agent",
+            "failover",
+            "fence",
             "store",
         ],
     ),
@@ -79,12 +83,13 @@ const TABLE: &[Row] = &[
             "codec",
             "wire",
             "client",
+            "failover",
         ],
     ),
 ];
 
 /// The crates without I/O, clock, async and OS randomness.
-pub(crate) const CORES: &[&str] = &["consensus", "coord", "replica"];
+pub(crate) const CORES: &[&str] = &["consensus", "coord", "replica", "failover"];
 
 /// External crates that the cores and `types` may use.
 const CORES_MAY_USE: &[&str] = &[

@@ -33,6 +33,8 @@ pub(crate) fn run() -> anyhow::Result<()> {
         "--locked",
         "--package",
         "quorate",
+        "--package",
+        "quorate-fence",
     ]))?;
     let metadata = workspace::metadata(&root)?;
     let target = metadata["target_directory"]

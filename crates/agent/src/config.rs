@@ -8,6 +8,9 @@ use quorate_client::{NameError, NodeName};
 use quorate_times::{TimeError, parse_duration};
 use serde::Deserialize;
 
+use crate::database::Handle;
+use crate::database::config::{DatabaseConfig, SentinelConfig};
+
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
 const DEFAULT_HEALTH_INTERVAL: Duration = Duration::from_secs(2);
 const DEFAULT_HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,11 +31,19 @@ pub struct Config {
     pub(crate) health: Option<HealthCommand>,
     #[serde(default)]
     pub(crate) labels: BTreeMap<String, String>,
+    #[serde(default)]
     pub(crate) commands: BTreeMap<String, Recipe>,
+    /// The databases that it manages, by the names of their replica sets.
+    #[serde(default)]
+    pub(crate) databases: BTreeMap<String, DatabaseConfig>,
+    pub(crate) sentinel: Option<SentinelConfig>,
+    /// The database that this node stands for, in a file made by [`Self::for_database`].
+    #[serde(skip)]
+    pub(crate) database: Option<Handle>,
 }
 
 /// A command, each as separate words. The words of a step's order follow.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Recipe {
     pub(crate) run: Vec<String>,
@@ -81,6 +92,15 @@ pub enum ConfigError {
     /// A file that was read again names another node or directory.
     #[error("`node` and `state_dir` change only when the agent restarts")]
     NeedsRestart,
+    /// A file that was read again has other databases.
+    #[error("`databases` and `sentinel` change only when the agent restarts")]
+    DatabasesNeedRestart,
+    /// The named table has the described mistake.
+    #[error("`{0}`: {1}")]
+    Table(String, String),
+    /// The file asks for nothing.
+    #[error("missing field `commands` or `databases`")]
+    Idle,
 }
 
 impl Config {
@@ -90,22 +110,51 @@ impl Config {
     /// [`ConfigError`]: the first mistake.
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         let config: Self = toml::from_str(text)?;
-        NodeName::new(&config.node)?;
-        if config.commands.len() > COMMANDS_MAX {
-            return Err(ConfigError::TooManyCommands(config.commands.len()));
+        let tables: toml::Table = toml::from_str(text)?;
+        if !tables.contains_key("commands") && config.databases.is_empty() {
+            return Err(ConfigError::Idle);
         }
-        let labels = config.labels.iter().flat_map(|(name, value)| [name, value]);
-        let bytes = labels.chain(config.commands.keys()).map(String::len).sum();
+        config.check()?;
+        crate::database::config::check(&config)?;
+        for name in config.databases.keys() {
+            config.for_database(name, None).check()?;
+        }
+        Ok(config)
+    }
+
+    fn check(&self) -> Result<(), ConfigError> {
+        NodeName::new(&self.node)?;
+        if self.commands.len() > COMMANDS_MAX {
+            return Err(ConfigError::TooManyCommands(self.commands.len()));
+        }
+        let labels = self.labels.iter().flat_map(|(name, value)| [name, value]);
+        let bytes = labels.chain(self.commands.keys()).map(String::len).sum();
         if bytes > OFFER_BYTES_MAX {
             return Err(ConfigError::TooLarge(bytes));
         }
-        for (name, recipe) in &config.commands {
+        for (name, recipe) in &self.commands {
             check_command(name, &recipe.run, [&recipe.timeout])?;
         }
-        if let Some(health) = &config.health {
+        if let Some(health) = &self.health {
             check_command("health", &health.run, [&health.interval, &health.timeout])?;
         }
-        Ok(config)
+        Ok(())
+    }
+
+    /// Each database is a node of its own, with its own steps and health.
+    pub(crate) fn for_database(&self, name: &str, database: Option<Handle>) -> Self {
+        let mut labels = self.labels.clone();
+        labels.insert("service".into(), name.into());
+        Self {
+            node: crate::database::node_of(&self.node, name),
+            state_dir: self.state_dir.clone(),
+            health: None,
+            labels,
+            commands: self.databases[name].commands.clone(),
+            databases: BTreeMap::new(),
+            sentinel: None,
+            database,
+        }
     }
 
     /// Checks that a running agent can switch to `next`.
@@ -114,13 +163,20 @@ impl Config {
     /// [`ConfigError::NeedsRestart`]: it cannot.
     pub fn check_reload(&self, next: &Self) -> Result<(), ConfigError> {
         let is_same = (&self.node, &self.state_dir) == (&next.node, &next.state_dir);
-        is_same.then_some(()).ok_or(ConfigError::NeedsRestart)
+        is_same.then_some(()).ok_or(ConfigError::NeedsRestart)?;
+        let is_same = (&self.databases, &self.sentinel) == (&next.databases, &next.sentinel);
+        is_same
+            .then_some(())
+            .ok_or(ConfigError::DatabasesNeedRestart)
     }
 
     /// The programs that the file runs.
     pub fn programs(&self) -> impl Iterator<Item = &str> {
-        let commands =
-            (self.commands.values()).flat_map(|it| [&it.run, &it.check, &it.done, &it.undo]);
+        let databases = self.databases.values();
+        let recipes = databases.clone().flat_map(|it| it.commands.values());
+        let recipes = recipes.chain(self.commands.values());
+        let commands = recipes.flat_map(|it| [&it.run, &it.check, &it.done, &it.undo]);
+        let commands = commands.chain(databases.flat_map(|it| &it.exec).flat_map(|it| it.all()));
         let commands = commands.chain(self.health.iter().map(|it| &it.run));
         commands.filter_map(|words| Some(words.first()?.as_str()))
     }

@@ -1,5 +1,5 @@
-//! Runs commands on a node. [`serve`] runs the steps of operations; a [`guard`] runs one command
-//! while a lease lasts.
+//! Works on a node. [`serve`] runs the steps of operations and manages [`database`]s; a [`guard`]
+//! runs one command while a lease lasts.
 //!
 //! Both start children by running the current program again. That program must pass on:
 //!
@@ -14,6 +14,7 @@
 //! Deliberately absent: flags, hints, and exit codes for errors. They are in `cli`.
 
 mod config;
+pub mod database;
 pub mod guard;
 mod health;
 mod journal;
@@ -21,10 +22,13 @@ mod lease;
 mod log;
 mod output;
 pub mod process;
+pub mod resp;
+mod sentinel;
+mod serve;
 mod session;
 mod step;
 pub mod supervisor;
 
 pub use config::{Config, ConfigError};
 pub use log::log;
-pub use session::{AgentError, serve};
+pub use serve::{AgentError, serve};

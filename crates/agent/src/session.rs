@@ -19,25 +19,17 @@ use crate::config::{Config, HealthCommand};
 use crate::health::probe;
 use crate::journal::Journal;
 use crate::log::log;
+use crate::serve::AgentError;
 use crate::step::run_step;
 
 /// Pause before the agent tries again to open a session, or to make its offer.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Without a health command: how often to look whether the offer has to be made again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(2);
+/// Asking for a managed database's health costs nothing, and waits by itself.
+const DATABASE_INTERVAL: Duration = Duration::from_millis(5);
 const STILL_RUNS: &str = "the command of an earlier step still runs";
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Why an agent cannot go on.
-#[derive(Debug, thiserror::Error)]
-pub enum AgentError {
-    /// The servers refuse it for good.
-    #[error(transparent)]
-    Refused(Error),
-    /// It has no place for its journal.
-    #[error("keep the journal in `{}` (`state_dir` sets another place)", .0.display())]
-    Journal(PathBuf, #[source] io::Error),
-}
 
 /// An agent, for the time of one session.
 pub(crate) struct Agent {
@@ -81,7 +73,10 @@ impl Agent {
                 NodeHealth::Failing(STILL_RUNS.into())
             }
             Some(command) => probe(command, &self.node).await,
-            None => NodeHealth::Unchecked,
+            None => match &config.database {
+                Some(database) => database.health().await,
+                None => NodeHealth::Unchecked,
+            },
         };
         let view = AgentView {
             node: self.node.clone(),
@@ -91,9 +86,11 @@ impl Agent {
         let fails = |health: &NodeHealth| matches!(health, NodeHealth::Failing(_));
         let still_runs =
             |it: &NodeHealth| matches!(it, NodeHealth::Failing(why) if why == STILL_RUNS);
-        // A message that differs each time must not become an entry in the log each time.
+        // A message that differs each time must not become an entry in the log each time. Those of
+        // a managed database are few.
         let is_same = |old: &NodeHealth| {
-            *old == health || fails(old) && fails(&health) && still_runs(old) == still_runs(&health)
+            let is_alike = fails(old) && fails(&health) && still_runs(old) == still_runs(&health);
+            *old == health || is_alike && config.database.is_none()
         };
         let about = (view, service_start);
         if offered
@@ -149,7 +146,9 @@ impl Agent {
             let interval = health
                 .as_ref()
                 .map_or(OFFER_INTERVAL, HealthCommand::interval);
+            let has_database = config.borrow().database.is_some();
             let interval = match &*self.offered.lock().await {
+                _ if has_database => DATABASE_INTERVAL,
                 Some((_, NodeHealth::Failing(why))) if why == STILL_RUNS => RETRY_INTERVAL,
                 _ => interval,
             };
@@ -211,7 +210,7 @@ impl Agent {
 }
 
 /// Where journals may be kept: in the file's directory, or else in systemd's or the user's.
-fn state_directories(config: &Config) -> Vec<PathBuf> {
+pub(crate) fn state_directories(config: &Config) -> Vec<PathBuf> {
     if let Some(directory) = &config.state_dir {
         return vec![directory.clone()];
     }
@@ -227,13 +226,17 @@ fn state_directories(config: &Config) -> Vec<PathBuf> {
     own.collect()
 }
 
+/// A node's name may contain slashes and dots, and be longer than a file's.
+pub(crate) fn file_name(node: &str) -> String {
+    let plain = node.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+    format!(
+        "{plain:.100}-{:04x}",
+        quorate_client::slot_of(node.as_bytes())
+    )
+}
+
 fn open_journal(config: &Config, session: &Session) -> Result<Journal, AgentError> {
-    // Names may contain slashes and dots, and be longer than a file's.
-    let plain = config
-        .node
-        .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
-    let hash = quorate_client::slot_of(config.node.as_bytes());
-    let name = format!("{}/{plain:.100}-{hash:04x}", session.cluster());
+    let name = format!("{}/{}", session.cluster(), file_name(&config.node));
     let mut failure =
         AgentError::Journal("~/.local/state".into(), io::Error::other("HOME is not set"));
     for directory in state_directories(config) {
@@ -265,14 +268,7 @@ fn is_transient(error: &Error) -> bool {
 
 /// Runs the steps that the servers order, and logs them to standard error, until `stop` is ready.
 /// It waits for servers that are away, and replaces a lost session. `config` may change meanwhile.
-/// The process has to exit when this returns.
-///
-/// Run it and `client` on a runtime with one thread. A call that hangs, as on a dead disk, then
-/// stops the keep-alives too. Otherwise the node's last health result would count for ever.
-///
-/// # Errors
-/// The servers refuse the agent, or it has no place for its journal.
-pub async fn serve(
+pub(crate) async fn serve_steps(
     client: &Client,
     config: watch::Receiver<Arc<Config>>,
     ttl: Duration,

@@ -138,6 +138,8 @@ pub(crate) enum Command {
     Agent(agent::AgentArgs),
     /// Parts of the keys: which nodes host and lead them, and moving, splitting and merging them.
     Shards(shards::ShardsArgs),
+    /// Run replicated Redis or Valkey: create a set, show it, switch its primary, change it.
+    Redis(crate::commands::redis::RedisArgs),
     /// Show or pin the cluster's mode under load, and limit a user's requests.
     Overload(crate::commands::overload::OverloadArgs),
     /// Show and verify the record of who led what, when and why.

@@ -23,6 +23,7 @@ pub(crate) mod overload;
 pub(crate) mod ports;
 pub(crate) mod proof;
 pub(crate) mod recover;
+pub(crate) mod redis;
 pub(crate) mod server;
 pub(crate) mod session;
 pub(crate) mod shards;

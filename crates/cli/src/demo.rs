@@ -5,6 +5,7 @@ pub(crate) mod cluster;
 mod fleet;
 pub(crate) mod node;
 mod record;
+mod redis;
 mod report;
 mod resource;
 mod stage;
@@ -24,6 +25,8 @@ enum Other {
     /// rolling restart, a migration, a split and a merge, and check that no acknowledged write is
     /// lost.
     Store(store::StoreArgs),
+    /// Run the same writer against Redis under Sentinel and under Quorate, through the same faults.
+    Redis(redis::RedisArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -50,8 +53,10 @@ pub(crate) struct DemoArgs {
 
 impl DemoArgs {
     pub(crate) async fn run(&self) -> anyhow::Result<u8> {
-        if let Some(Other::Store(store)) = &self.other {
-            return store.run().await;
+        match &self.other {
+            Some(Other::Store(store)) => return store.run().await,
+            Some(Other::Redis(redis)) => return redis.run().await,
+            None => {}
         }
         let directory = tempfile::Builder::new()
             .prefix("quorate-demo-")

@@ -14,6 +14,7 @@ pub mod case;
 pub mod checkers;
 pub mod clock;
 mod connection;
+pub mod databases;
 mod elections;
 pub mod faults;
 pub mod fleet;

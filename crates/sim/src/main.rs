@@ -10,7 +10,7 @@ use quorate_sim::scenarios;
 use quorate_sim::shrink::shrink;
 use quorate_sim::summary::replay;
 use quorate_sim::trace::Trace;
-use quorate_sim::{fleet, floods, stores};
+use quorate_sim::{databases, fleet, floods, stores};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -22,6 +22,9 @@ fn main() -> ExitCode {
         None if options.stores => run_small(&options, "stores", stores::run, &stores::EXPECTED),
         None if options.fleet => run_small(&options, "fleet", fleet::run, &fleet::EXPECTED),
         None if options.floods => run_small(&options, "floods", floods::run, &floods::EXPECTED),
+        None if options.databases => {
+            run_small(&options, "databases", databases::run, &databases::EXPECTED)
+        }
         None => run_seeds(&options),
     }
 }

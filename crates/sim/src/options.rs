@@ -57,6 +57,9 @@ pub struct Options {
     /// Simulate request floods, to check admission control and the degraded mode.
     #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet"])]
     pub floods: bool,
+    /// Run agents that manage a model of Redis, around a backbone that can only be away.
+    #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet", "floods"])]
+    pub databases: bool,
     /// Run a named scenario instead of random worlds (`all`: every one; `list`: their names).
     #[arg(long, value_name = "NAME", value_parser = scenario)]
     pub scenario: Option<String>,

@@ -13,7 +13,8 @@ use crate::context::{Context, group_name, node_name, word};
 use crate::exit::{Code, Failure};
 use crate::output::{self, Format, Table, or_dash};
 
-use follow::{TransferArgs, WaitArgs, WatchArgs};
+pub(crate) use follow::TransferArgs;
+use follow::{WaitArgs, WatchArgs};
 use spec::SpecArgs;
 
 #[derive(Clone, Debug, clap::Args)]

@@ -99,6 +99,10 @@ impl Cluster {
         Ok(())
     }
 
+    pub(crate) fn is_running(&mut self, id: ReplicaId) -> bool {
+        self.server(id).child.is_some()
+    }
+
     /// Kills a server as `kill -9` does.
     pub(crate) fn kill(&mut self, id: ReplicaId) -> anyhow::Result<()> {
         if let Some(mut child) = self.server(id).child.take() {

@@ -37,6 +37,8 @@ mod overload;
 mod proof;
 mod queues;
 mod recover;
+mod redis;
+mod redis_exec;
 mod released;
 mod servers;
 mod shard_hosts;

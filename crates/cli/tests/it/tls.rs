@@ -6,14 +6,14 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 
 use crate::harness::{Process, Said, eventually, free_ports, quorate, run};
 
-struct Authority {
+pub(crate) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
     directory: PathBuf,
     name: &'static str,
 }
 
 impl Authority {
-    fn new(directory: &Path, name: &'static str) -> Self {
+    pub(crate) fn new(directory: &Path, name: &'static str) -> Self {
         let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -27,7 +27,7 @@ impl Authority {
     }
 
     /// The flags for a certificate of `who`, and for the authority to trust.
-    fn flags(&self, prefix: &str, who: &str, authority: Option<&Self>) -> Vec<String> {
+    pub(crate) fn flags(&self, prefix: &str, who: &str, authority: Option<&Self>) -> Vec<String> {
         let path = |ending: &str| self.directory.join(format!("{who}.{ending}"));
         if !path("pem").exists() {
             let mut params = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();

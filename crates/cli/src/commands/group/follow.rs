@@ -128,7 +128,7 @@ impl WaitArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub(super) struct TransferArgs {
+pub(crate) struct TransferArgs {
     /// Name of the group.
     group: String,
     /// The next leader; by default the election chooses it.
@@ -149,7 +149,19 @@ pub(super) struct TransferArgs {
 }
 
 impl TransferArgs {
-    pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+    /// A handover that is waited for.
+    pub(crate) fn handover(group: String, to: Option<String>, careful: Careful) -> Self {
+        Self {
+            group,
+            to,
+            force: false,
+            abort: false,
+            no_wait: false,
+            careful,
+        }
+    }
+
+    pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let name = group_name(&self.group)?;
         let to = self.to.as_ref().map(|node| node_name(node)).transpose()?;
         let client = context.client()?;

@@ -1,0 +1,64 @@
+import io.lettuce.core.ReadFrom;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.masterreplica.MasterReplica;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.stream.Collectors;
+import redis.clients.jedis.DefaultJedisClientConfig;
+import redis.clients.jedis.HostAndPort;
+import redis.clients.jedis.Jedis;
+import redis.clients.jedis.JedisSentineled;
+
+/** Writes to the primary and reads from a replica for ever, through Jedis or Lettuce. */
+public final class Main {
+  private static final String HOST = "127.0.0.1";
+  private static final String PASSWORD = System.getenv("PASSWORD");
+  private static final List<Integer> PORTS =
+      Arrays.stream(System.getenv("PORTS").split(" ")).map(Integer::valueOf).toList();
+
+  private Main() {}
+
+  private static Runnable jedis() {
+    var config = DefaultJedisClientConfig.builder().password(PASSWORD).timeoutMillis(500).build();
+    var sentinels = PORTS.stream().map(it -> new HostAndPort(HOST, it)).collect(Collectors.toSet());
+    var primary = new JedisSentineled("db", config, sentinels, config);
+    return () -> {
+      primary.incr("jedis");
+      // Jedis does not choose replicas by itself.
+      try (var sentinel = new Jedis(sentinels.iterator().next(), config)) {
+        var usable = sentinel.sentinelReplicas("db").stream().filter(it -> it.get("flags").equals("slave"));
+        var port = Integer.parseInt(usable.findFirst().orElseThrow().get("port"));
+        try (var replica = new Jedis(new HostAndPort(HOST, port), config)) {
+          replica.get("jedis");
+        }
+      }
+    };
+  }
+
+  private static Runnable lettuce() {
+    var uri = RedisURI.builder().withSentinelMasterId("db").withPassword(PASSWORD.toCharArray());
+    PORTS.forEach(it -> uri.withSentinel(HOST, it, PASSWORD));
+    var connection = MasterReplica.connect(RedisClient.create(), StringCodec.UTF8, uri.build());
+    connection.setTimeout(Duration.ofMillis(500));
+    connection.setReadFrom(ReadFrom.REPLICA);
+    return () -> {
+      connection.sync().incr("lettuce");
+      connection.sync().get("lettuce");
+    };
+  }
+
+  public static void main(String[] arguments) throws InterruptedException {
+    var round = arguments[0].equals("jedis") ? jedis() : lettuce();
+    while (true) {
+      try {
+        round.run();
+      } catch (RuntimeException error) {
+        System.out.println(error);
+      }
+      Thread.sleep(50);
+    }
+  }
+}

@@ -1,0 +1,87 @@
+//! Manages replicated databases (docs/failover.md). `quorate-failover` decides; this has its I/O.
+
+pub(crate) mod config;
+mod exec;
+mod hosting;
+mod peers;
+mod redis;
+mod runner;
+
+use std::time::Duration;
+
+pub use peers::{ask, open_port};
+use quorate_client::{GroupName, GroupSpec, NodeHealth, Time};
+use quorate_failover::{Question, Status, View};
+pub(crate) use runner::Runner;
+use tokio::sync::{mpsc, oneshot, watch};
+
+/// In a group's `prefer`, this label names the node whose data a new replica set begins with.
+pub const FIRST_PRIMARY_LABEL: &str = "quorate/first-primary";
+/// In a group's `prefer`, this label pauses failover. No node has either label.
+pub const PAUSED_LABEL: &str = "quorate/paused";
+
+/// The node that stands for one database of an agent.
+#[must_use]
+pub fn node_of(agent: &str, set: &str) -> String {
+    format!("{agent}.{set}")
+}
+
+/// The only shard of a database's set, if that name is valid.
+#[must_use]
+pub fn shard_of(set: &GroupName) -> Option<GroupName> {
+    GroupName::new(&format!("{set}/0000")).ok()
+}
+
+/// The value of a label in a group's `prefer`.
+#[must_use]
+pub fn setting<'a>(spec: &'a GroupSpec, label: &str) -> Option<&'a str> {
+    let found = spec.prefer.iter().find(|(name, _)| name == label);
+    found.map(|(_, value)| value.as_str())
+}
+
+/// What a runner shows.
+#[derive(Clone, Debug)]
+pub(crate) struct Published {
+    pub(crate) view: View,
+    /// The URLs of the other agents' ports.
+    pub(crate) ports: Vec<String>,
+    /// Until when the servers have confirmed the session.
+    pub(crate) confirmed_until: Time,
+    pub(crate) is_paused: bool,
+}
+
+impl Published {
+    pub(crate) fn primary(&self) -> Option<&str> {
+        let (address, until) = self.view.primary.as_ref()?;
+        (quorate_client::boot_time() < *until).then_some(address)
+    }
+}
+
+/// A managed database, for the rest of the agent.
+#[derive(Clone, Debug)]
+pub(crate) struct Handle {
+    pub(crate) set: GroupName,
+    pub(crate) shard: GroupName,
+    pub(crate) ttl: Duration,
+    pub(crate) published: watch::Receiver<Published>,
+    interval: Duration,
+    questions: mpsc::Sender<(Question, oneshot::Sender<Status>)>,
+}
+
+impl Handle {
+    pub(crate) async fn ask(&self, question: Question) -> Option<Status> {
+        let (answer, answered) = oneshot::channel();
+        self.questions.send((question, answer)).await.ok()?;
+        answered.await.ok()
+    }
+
+    pub(crate) async fn health(&self) -> NodeHealth {
+        // A step may just have restarted the database, so let the driver look again.
+        let mut published = self.published.clone();
+        let was_failing = published.borrow().view.own.problem.is_some();
+        let has_recovered = published.wait_for(|it| was_failing && it.view.own.problem.is_none());
+        drop(tokio::time::timeout(2 * self.interval, has_recovered).await);
+        let problem = self.published.borrow().view.own.problem.clone();
+        problem.map_or(NodeHealth::Passing, NodeHealth::Failing)
+    }
+}

@@ -1,0 +1,209 @@
+//! The tables `databases` and `sentinel` of the agent's file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use quorate_client::GroupName;
+use quorate_times::parse_duration;
+use serde::Deserialize;
+
+use crate::config::{Config, ConfigError, Recipe};
+use crate::resp::{Login, TlsFiles, split_address};
+
+const DEFAULT_TTL: Duration = Duration::from_secs(2);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+const TIME_MIN: Duration = Duration::from_millis(500);
+const TIME_MAX: Duration = Duration::from_secs(600);
+
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DatabaseConfig {
+    ttl: Option<String>,
+    pub(crate) redis: Option<RedisConfig>,
+    pub(crate) exec: Option<ExecConfig>,
+    /// For operations on this database.
+    #[serde(default)]
+    pub(crate) commands: BTreeMap<String, Recipe>,
+}
+
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RedisConfig {
+    pub(crate) address: String,
+    user: Option<String>,
+    password: Option<String>,
+    tls: Option<TlsFiles>,
+}
+
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ExecConfig {
+    pub(crate) address: String,
+    pub(crate) health: Vec<String>,
+    pub(crate) position: Vec<String>,
+    pub(crate) stop_following: Vec<String>,
+    pub(crate) promote: Vec<String>,
+    pub(crate) follow: Vec<String>,
+    pub(crate) demote: Vec<String>,
+    pub(crate) fence: Option<Vec<String>>,
+    timeout: Option<String>,
+}
+
+/// The port for clients and other agents.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SentinelConfig {
+    pub(crate) listen: SocketAddr,
+    announce: Option<String>,
+    pub(crate) user: Option<String>,
+    pub(crate) password: Option<String>,
+    pub(crate) tls: Option<TlsFiles>,
+    #[serde(default)]
+    pub(crate) require_client_cert: bool,
+    pub(crate) metrics_listen: Option<SocketAddr>,
+}
+
+fn time_or(text: Option<&String>, default: Duration) -> Result<Duration, String> {
+    let time = text.map_or(Ok(default), |it| {
+        parse_duration(it).map_err(|it| it.to_string())
+    })?;
+    match (TIME_MIN..=TIME_MAX).contains(&time) {
+        true => Ok(time),
+        false => Err(format!(
+            "a time of {time:?} is not between {TIME_MIN:?} and {TIME_MAX:?}"
+        )),
+    }
+}
+
+fn check_address(address: &str) -> Result<(), String> {
+    match split_address(address) {
+        Some(("0.0.0.0" | "::", _) | (_, 0)) => Err(format!("nobody can connect to `{address}`")),
+        Some(_) => Ok(()),
+        None => Err(format!("`{address}` is not HOST:PORT")),
+    }
+}
+
+fn check_login(login: &Login) -> Result<(), String> {
+    if login.user.is_some() && login.password.is_none() {
+        return Err("`user` needs a `password`".into());
+    }
+    let connector = login.tls.as_ref().map(TlsFiles::connector).transpose();
+    connector
+        .map(drop)
+        .map_err(|error| format!("`tls`: {error}"))
+}
+
+impl DatabaseConfig {
+    pub(crate) fn ttl(&self) -> Duration {
+        time_or(self.ttl.as_ref(), DEFAULT_TTL).expect("`check` has checked it")
+    }
+
+    /// Returns the database's address.
+    fn check(&self, name: &str) -> Result<&str, String> {
+        let set = GroupName::new(name).map_err(|error| error.to_string())?;
+        if name.contains(char::is_whitespace) || super::shard_of(&set).is_none() {
+            return Err("the name has a space, or is too long".into());
+        }
+        time_or(self.ttl.as_ref(), DEFAULT_TTL)?;
+        let address = match (&self.redis, &self.exec) {
+            (Some(redis), None) => check_login(&redis.login()).map(|()| &redis.address)?,
+            (None, Some(exec)) if exec.all().any(Vec::is_empty) => {
+                return Err("a command of `exec` has no words".into());
+            }
+            (None, Some(exec)) => {
+                time_or(exec.timeout.as_ref(), DEFAULT_TIMEOUT).map(|_| &exec.address)?
+            }
+            _ => return Err("give either `redis` or `exec`".into()),
+        };
+        check_address(address).map(|()| address.as_str())
+    }
+}
+
+impl RedisConfig {
+    pub(crate) fn login(&self) -> Login {
+        Login {
+            user: self.user.clone(),
+            password: self.password.clone(),
+            tls: self.tls.clone(),
+        }
+    }
+}
+
+impl ExecConfig {
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Vec<String>> {
+        let needed = [
+            &self.health,
+            &self.position,
+            &self.stop_following,
+            &self.promote,
+            &self.follow,
+            &self.demote,
+        ];
+        needed.into_iter().chain(&self.fence)
+    }
+
+    pub(crate) fn timeout(&self) -> Duration {
+        time_or(self.timeout.as_ref(), DEFAULT_TIMEOUT).expect("`check` has checked it")
+    }
+}
+
+impl SentinelConfig {
+    /// Agents log in to each other as clients do.
+    pub(crate) fn login(&self) -> Login {
+        Login {
+            user: self.user.clone(),
+            password: self.password.clone(),
+            tls: self.tls.clone(),
+        }
+    }
+
+    fn address(&self) -> String {
+        self.announce
+            .clone()
+            .unwrap_or_else(|| self.listen.to_string())
+    }
+
+    pub(crate) fn url(&self) -> String {
+        let scheme = if self.tls.is_some() {
+            "rediss"
+        } else {
+            "redis"
+        };
+        format!("{scheme}://{}", self.address())
+    }
+
+    fn check(&self) -> Result<(), String> {
+        check_address(&self.address())
+            .map_err(|why| format!("{why}; set `announce` to an address that others reach"))?;
+        check_login(&self.login())?;
+        match &self.tls {
+            Some(tls) => tls
+                .acceptor(self.require_client_cert)
+                .map(drop)
+                .map_err(|error| format!("`tls`: {error}")),
+            None if self.require_client_cert => Err("`require_client_cert` needs `tls`".into()),
+            None => Ok(()),
+        }
+    }
+}
+
+pub(crate) fn check(config: &Config) -> Result<(), ConfigError> {
+    let mut addresses = BTreeSet::new();
+    for (name, database) in &config.databases {
+        let checked = database
+            .check(name)
+            .and_then(|address| match addresses.insert(address) {
+                true => Ok(()),
+                false => Err(format!("another database has the address `{address}`")),
+            });
+        checked.map_err(|why| ConfigError::Table(format!("databases.{name}"), why))?;
+    }
+    let checked = match (&config.sentinel, config.databases.is_empty()) {
+        (Some(sentinel), false) => sentinel.check(),
+        (Some(_), true) => Err("it needs `databases`".into()),
+        (None, false) => Err("it is missing; agents of databases talk to each other there".into()),
+        (None, true) => Ok(()),
+    };
+    checked.map_err(|why| ConfigError::Table("sentinel".into(), why))
+}

@@ -1,0 +1,149 @@
+//! The driver for any database: commands in the agent's file (docs/failover.md#the-driver-exec).
+
+use quorate_client::{DataPosition, FencingToken, NodeName, Time, boot_time};
+use quorate_failover::{Log, Observation, Order, Outage, Role};
+
+use super::config::ExecConfig;
+use crate::health::run_command;
+
+pub(super) struct Exec {
+    config: ExecConfig,
+    node: NodeName,
+    /// What the last commands have made of the database, unless any has failed since.
+    role: Role,
+    /// The tenure that it leads or follows.
+    token: FencingToken,
+    copy: Option<String>,
+}
+
+fn parse_position(text: &str) -> Option<(String, DataPosition)> {
+    let line = text
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .rfind(|it| !it.trim().is_empty())?;
+    let [copy, token, offset] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    let (token, offset) = (FencingToken(token.parse().ok()?), offset.parse().ok()?);
+    Some((copy.into(), DataPosition { token, offset }))
+}
+
+impl Exec {
+    pub(super) fn new(config: ExecConfig, node: NodeName) -> Self {
+        Self {
+            config,
+            node,
+            role: Role::Unknown,
+            token: FencingToken::ZERO,
+            copy: None,
+        }
+    }
+
+    async fn run(
+        &self,
+        name: &str,
+        words: &[String],
+        extra: &[(&str, String)],
+    ) -> Result<String, String> {
+        let role = match self.role {
+            Role::Primary => "primary",
+            Role::Following { .. } => "replica",
+            _ => "none",
+        };
+        let mut variables = vec![
+            ("QUORATE_NODE", self.node.to_string()),
+            ("QUORATE_ROLE", role.into()),
+            ("QUORATE_TOKEN", self.token.to_string()),
+        ];
+        variables.extend_from_slice(extra);
+        let result = run_command(words, &variables, self.config.timeout()).await;
+        result.map_err(|why| format!("`{name}` fails: {why}"))
+    }
+
+    async fn position(&self) -> Result<(String, DataPosition), String> {
+        let text = self.run("position", &self.config.position, &[]).await?;
+        parse_position(&text)
+            .ok_or_else(|| format!("`position` must print `COPY TOKEN OFFSET`, not {text:?}"))
+    }
+
+    async fn fence(&self, until: Time) -> Result<(), String> {
+        let Some(words) = &self.config.fence else {
+            return Ok(());
+        };
+        let deadline = [("QUORATE_DEADLINE_NS", until.0.to_string())];
+        self.run("fence", words, &deadline).await.map(drop)
+    }
+
+    async fn demote(&mut self) -> Result<(), String> {
+        if matches!(self.role, Role::Primary | Role::Unknown) {
+            self.run("demote", &self.config.demote, &[]).await?;
+            self.role = Role::Quiesced;
+        }
+        Ok(())
+    }
+
+    async fn change_role(&mut self, order: &Order) -> Result<(), String> {
+        match order {
+            Order::Park if self.role != Role::Parked => {
+                self.demote().await?;
+                self.run("stop_following", &self.config.stop_following, &[])
+                    .await?;
+                self.role = Role::Parked;
+            }
+            Order::Follow { token, address } if !self.role.is_linked() || self.token != *token => {
+                self.demote().await?;
+                self.token = *token;
+                self.run(
+                    "follow",
+                    &self.config.follow,
+                    &[("QUORATE_PRIMARY", address.clone())],
+                )
+                .await?;
+                let (address, is_linked) = (address.clone(), true);
+                self.role = Role::Following { address, is_linked };
+            }
+            Order::Lead { token, until } if self.role != Role::Primary => {
+                self.token = *token;
+                self.fence(*until).await?;
+                // A restart may have brought another copy since the election.
+                if Some(self.position().await?.0) == self.copy && boot_time() < *until {
+                    self.run("promote", &self.config.promote, &[]).await?;
+                    self.role = Role::Primary;
+                }
+            }
+            Order::Lead { until, .. } => self.fence(*until).await?,
+            Order::Quiesce { .. } => self.demote().await?,
+            Order::Observe | Order::Park | Order::Follow { .. } => {}
+        }
+        Ok(())
+    }
+
+    async fn observe(&mut self) -> Result<Observation, String> {
+        self.run("health", &self.config.health, &[]).await?;
+        let (run, position) = self.position().await?;
+        if self.copy.replace(run.clone()).is_some_and(|it| it != run) {
+            self.role = Role::Unknown;
+        }
+        Ok(Observation {
+            run,
+            address: self.config.address.clone(),
+            role: self.role.clone(),
+            log: Log::Position(position),
+            attached: 0,
+            priority: 0,
+            has_fence: self.config.fence.is_some(),
+        })
+    }
+
+    pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Observation, Outage> {
+        let result = match self.change_role(order).await {
+            Err(why) => Err(Outage::Unknown(why)),
+            Ok(()) if *order == Order::Park => self.observe().await.map_err(Outage::Stopped),
+            Ok(()) => self.observe().await.map_err(Outage::Unknown),
+        };
+        if result.is_err() {
+            self.role = Role::Unknown;
+        }
+        result
+    }
+}

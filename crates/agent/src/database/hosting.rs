@@ -1,0 +1,144 @@
+//! A database's session with the servers, and its view of the group.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_client::api::GroupDetail;
+use quorate_client::{
+    ApiErrorKind, Client, Error, GroupName, ReplicaReport, Session, SessionEvent, SessionOptions,
+};
+use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+
+use crate::log::log;
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+const GROUP_INTERVAL: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) enum Input {
+    Opened(Session),
+    Event(SessionEvent),
+}
+
+/// One session. Closing it ends its tenure, so only [`close`](Self::close) does: a runner that fails
+/// has not stopped its database.
+pub(super) struct Hosting {
+    /// Ends with the session.
+    pub(super) inputs: mpsc::UnboundedReceiver<Input>,
+    pub(super) reports: mpsc::UnboundedSender<ReplicaReport>,
+    close: oneshot::Sender<()>,
+    task: JoinHandle<()>,
+}
+
+impl Hosting {
+    pub(super) fn start(client: Client, options: SessionOptions, set: GroupName) -> Self {
+        let (to_runner, inputs) = mpsc::unbounded_channel();
+        let (reports, to_send) = mpsc::unbounded_channel();
+        let (close, closed) = oneshot::channel();
+        let task = tokio::spawn(async move {
+            let mut opened = None;
+            tokio::select! {
+                () = host(&client, &options, &set, &mut opened, to_send, to_runner) => {}
+                Ok(()) = closed => {}
+            }
+            if let Some(session) = opened {
+                drop(timeout(CLOSE_TIMEOUT, session.close()).await);
+            }
+        });
+        Self {
+            inputs,
+            reports,
+            close,
+            task,
+        }
+    }
+
+    /// The handle is ready once the servers know.
+    pub(super) fn close(self) -> JoinHandle<()> {
+        // The session may be over.
+        let _ = self.close.send(());
+        self.task
+    }
+}
+
+/// Logs each new reason once.
+fn warn(set: &GroupName, error: &Error, last: &mut Option<quorate_client::ErrorKind>) {
+    if last.replace(error.kind().clone()).as_ref() != Some(error.kind()) {
+        log(&format!("{set}: warning: {error}; trying again"));
+    }
+}
+
+/// Returns when the session is over.
+async fn host(
+    client: &Client,
+    options: &SessionOptions,
+    set: &GroupName,
+    opened: &mut Option<Session>,
+    mut to_send: mpsc::UnboundedReceiver<ReplicaReport>,
+    to_runner: mpsc::UnboundedSender<Input>,
+) {
+    let mut warned = None;
+    let (session, mut events) = loop {
+        match client.open_session(options.clone()).await {
+            Ok(both) => break both,
+            Err(error) => warn(set, &error, &mut warned),
+        }
+        sleep(RETRY_INTERVAL).await;
+    };
+    *opened = Some(session.clone());
+    let _ = to_runner.send(Input::Opened(session.clone()));
+    let forward = async {
+        while let Some(event) = events.next().await {
+            let _ = to_runner.send(Input::Event(event));
+        }
+    };
+    let report = async {
+        while let Err(error) = session.host_replicas(set, Vec::new()).await {
+            warn(set, &error, &mut warned);
+            sleep(GROUP_INTERVAL).await;
+        }
+        let mut reports = Vec::new();
+        while to_send.recv_many(&mut reports, 100).await > 0 {
+            reports.dedup();
+            loop {
+                match session.report_replicas(&reports).await {
+                    Ok(refused) => {
+                        break refused
+                            .iter()
+                            .for_each(|(_, why)| log(&format!("{set}: warning: {why}")));
+                    }
+                    Err(error) => warn(set, &error, &mut warned),
+                }
+                sleep(RETRY_INTERVAL).await;
+            }
+            reports.clear();
+        }
+        std::future::pending::<()>().await;
+    };
+    tokio::select! {
+        () = forward => {}
+        () = report => {}
+    }
+}
+
+/// Sends the group every second and when `changed` is notified, or `None` if there is no such group.
+pub(super) async fn read_group(
+    client: Client,
+    shard: GroupName,
+    changed: Arc<Notify>,
+    to_runner: mpsc::UnboundedSender<Option<GroupDetail>>,
+) {
+    let mut warned = None;
+    loop {
+        match client.get_group(&shard).await {
+            Ok(group) => drop((to_runner.send(Some(group)), warned.take())),
+            Err(error) if error.api_kind() == Some(ApiErrorKind::UnknownGroup) => {
+                drop(to_runner.send(None));
+            }
+            Err(error) => warn(&shard, &error, &mut warned),
+        }
+        let _ = timeout(GROUP_INTERVAL, changed.notified()).await;
+    }
+}

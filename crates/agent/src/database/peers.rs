@@ -1,0 +1,104 @@
+//! Asks other agents for their status, on their Sentinel ports.
+
+use std::io;
+use std::time::Duration;
+
+use quorate_client::{GroupName, NodeName, Time, boot_time};
+use quorate_failover::{Question, Status};
+use tokio::sync::{mpsc, watch};
+use tokio::time::timeout;
+
+use crate::log::log;
+use crate::resp::{Connection, Login, text_of};
+
+/// Connects to the port at a URL that an agent has published.
+///
+/// # Errors
+/// Those of [`Connection::open`], or only one side uses TLS.
+pub async fn open_port(url: &str, login: &Login) -> io::Result<Connection> {
+    match (url.split_once("://"), &login.tls) {
+        (Some(("redis", address)), None) | (Some(("rediss", address)), Some(_)) => {
+            Connection::open(address, login).await
+        }
+        _ => Err(io::Error::other("only one side uses TLS")),
+    }
+}
+
+/// Asks an agent about one of its databases.
+///
+/// # Errors
+/// The connection fails, or the agent has no such database.
+pub async fn ask(
+    connection: &mut Connection,
+    set: &GroupName,
+    question: Question,
+) -> io::Result<Status> {
+    let (token, news) = (question.token.0.to_string(), question.has_news.to_string());
+    let words = ["QUORATE.STATUS", set.as_str(), &token, &news];
+    Ok(serde_json::from_str(&text_of(
+        &connection.call(&words).await?,
+    ))?)
+}
+
+/// One other agent.
+pub(super) struct Peer {
+    pub(super) node: NodeName,
+    pub(super) url: String,
+    pub(super) set: GroupName,
+    pub(super) login: Login,
+    pub(super) ttl: Duration,
+}
+
+/// The last question, and how many have had news. A question that is skipped passes its news on.
+pub(super) type Asked = (Question, u64);
+
+impl Peer {
+    async fn ask_once(
+        &self,
+        kept: &mut Option<Connection>,
+        question: Question,
+    ) -> io::Result<(Time, Status)> {
+        let mut connection = match kept.take() {
+            Some(connection) => connection,
+            None => open_port(&self.url, &self.login).await?,
+        };
+        let asked_at = boot_time();
+        let status = ask(&mut connection, &self.set, question).await?;
+        if status.node != self.node {
+            return Err(io::Error::other(format!("{} answers there", status.node)));
+        }
+        *kept = Some(connection);
+        Ok((asked_at, status))
+    }
+
+    /// Sends each question, or the last of those that came meanwhile.
+    pub(super) async fn keep_asking(
+        self,
+        mut questions: watch::Receiver<Asked>,
+        answers: mpsc::UnboundedSender<(Time, Status)>,
+    ) {
+        let (mut connection, mut news_told, mut is_failing) = (None, 0, false);
+        loop {
+            let (mut question, news) = *questions.borrow_and_update();
+            question.has_news = news != news_told;
+            let asked = timeout(self.ttl / 2, self.ask_once(&mut connection, question)).await;
+            match asked.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+                Ok(answer) => {
+                    (news_told, is_failing) = (news, false);
+                    // The runner may have ended.
+                    let _ = answers.send(answer);
+                }
+                Err(error) if !std::mem::replace(&mut is_failing, true) => {
+                    log(&format!(
+                        "{}: warning: cannot ask {} at {}: {error}",
+                        self.set, self.node, self.url
+                    ));
+                }
+                Err(_) => {}
+            }
+            if questions.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,372 @@
+//! The driver for Redis 7 and later, and Valkey.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::time::Duration;
+
+use quorate_client::{Time, boot_time};
+use quorate_failover::{Log, Observation, Order, Outage, Role};
+
+use super::config::RedisConfig;
+use crate::resp::{Connection, Frame, join_address, split_address, text_of};
+
+/// After this the connection is replaced. A hung server runs what is left on the old one before it
+/// answers on the new one, so no order overtakes another.
+const ORDER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longer than a handover. It ends by itself if the agent dies.
+const PAUSE: Duration = Duration::from_secs(4);
+const SETTINGS_INTERVAL: Duration = Duration::from_secs(1);
+const FENCE: &str = "QUORATE.FENCE";
+
+pub(super) struct Redis {
+    config: RedisConfig,
+    server: Option<Server>,
+    clients: Clients,
+}
+
+/// What was done to the server's clients.
+#[derive(Default)]
+struct Clients {
+    paused_until: Option<Time>,
+    /// Those that were closed at a demotion may have come back before the address changed.
+    may_be_stale: bool,
+}
+
+/// One connection, and so one run of the server.
+struct Server {
+    connection: Connection,
+    run: String,
+    /// A reading of the module's clock, and a later one of ours. `None` without the module.
+    clocks: Option<(i64, Time)>,
+    settings: BTreeMap<String, String>,
+    settings_at: Time,
+}
+
+struct Info(String);
+
+impl Info {
+    fn text(&self, name: &str) -> &str {
+        let value = |line| str::strip_prefix(str::strip_prefix(line, name)?, ':');
+        self.0.lines().find_map(value).unwrap_or_default()
+    }
+
+    fn number(&self, name: &str) -> io::Result<u64> {
+        let number = self.text(name).parse();
+        number.map_err(|_| io::Error::other(format!("INFO has no number `{name}`")))
+    }
+
+    fn role(&self) -> io::Result<Role> {
+        if self.text("role") == "master" {
+            return Ok(Role::Primary);
+        }
+        Ok(match self.number("master_port")? {
+            0 => Role::Parked,
+            port => Role::Following {
+                address: join_address(self.text("master_host"), port),
+                is_linked: self.text("master_link_status") == "up",
+            },
+        })
+    }
+
+    fn log(&self) -> io::Result<Log> {
+        let offset = self.number("master_repl_offset")?;
+        // A full sync that fails leaves the old id and offset on other data. Only the replica's
+        // own offset, which falls to 0 or 1, shows that.
+        let applied = self.number("slave_repl_offset").unwrap_or(offset);
+        Ok(Log::History {
+            id: self.text("master_replid").into(),
+            offset: (applied > 1 || applied == offset).then_some(applied),
+            is_empty: !self
+                .0
+                .lines()
+                .any(|it| it.starts_with("db") && it.contains(":keys=")),
+        })
+    }
+}
+
+impl Server {
+    async fn open(config: &RedisConfig) -> io::Result<Self> {
+        let mut connection = Connection::open(&config.address, &config.login()).await?;
+        let info = Info(text_of(&connection.call(&["INFO", "server"]).await?));
+        let version = info.text("redis_version");
+        let major = version
+            .split('.')
+            .next()
+            .and_then(|it| it.parse::<u32>().ok());
+        let mode = [info.text("redis_mode"), info.text("server_mode")];
+        if major < Some(7) || !mode.contains(&"standalone") {
+            let found = format!("{version} in mode {}", mode.concat());
+            return Err(io::Error::other(format!(
+                "it must be a standalone server of version 7 or later, not {found}"
+            )));
+        }
+        let mut server = Self {
+            connection,
+            run: info.text("run_id").into(),
+            clocks: None,
+            settings: BTreeMap::new(),
+            settings_at: Time::ZERO,
+        };
+        match server.call_fence(-1).await {
+            Err(error) if !error.to_string().contains("unknown command") => Err(error),
+            _ => Ok(server),
+        }
+    }
+
+    async fn call_fence(&mut self, deadline: i64) -> io::Result<()> {
+        let Frame::Integer(theirs) = self
+            .connection
+            .call(&[FENCE, &deadline.to_string()])
+            .await?
+        else {
+            return Err(io::Error::other(format!("{FENCE} has not returned a time")));
+        };
+        self.clocks = Some((theirs, boot_time()));
+        Ok(())
+    }
+
+    /// The clocks may differ, as in containers. Theirs was read first, so this errs on the early
+    /// side.
+    async fn set_deadline(&mut self, until: Time) -> io::Result<()> {
+        if self.clocks.is_none() {
+            return Ok(());
+        }
+        if self
+            .clocks
+            .is_some_and(|(_, ours)| boot_time().since(ours) > SETTINGS_INTERVAL)
+        {
+            self.call_fence(-1).await?;
+        }
+        let (theirs, ours) = self.clocks.expect("it has the module");
+        let left = i64::try_from(until.since(ours).as_nanos()).unwrap_or(0);
+        self.call_fence(if left > 0 { theirs + left } else { 0 })
+            .await
+    }
+
+    async fn read_settings(&mut self) -> io::Result<()> {
+        let names = [
+            "CONFIG",
+            "GET",
+            "replica-announce-ip",
+            "replica-announce-port",
+            "replica-priority",
+            "replica-read-only",
+        ];
+        if let Frame::Array(items) = self.connection.call(&names).await? {
+            let pairs = items.chunks_exact(2);
+            self.settings = pairs.map(|it| (text_of(&it[0]), text_of(&it[1]))).collect();
+        }
+        self.settings_at = boot_time();
+        Ok(())
+    }
+
+    /// A setting, unless it is empty or 0.
+    fn setting(&self, name: &str) -> Option<&str> {
+        let value = self.settings.get(name).map(String::as_str);
+        value.filter(|it| !matches!(*it, "" | "0"))
+    }
+
+    async fn observe(&mut self, address: &str) -> io::Result<Observation> {
+        if boot_time() >= self.settings_at + SETTINGS_INTERVAL {
+            self.read_settings().await?;
+        }
+        let sections = ["INFO", "replication", "persistence", "keyspace"];
+        let info = Info(text_of(&self.connection.call(&sections).await?));
+        if info.text("loading") == "1" || info.text("async_loading") == "1" {
+            return Err(io::Error::other("it loads its data"));
+        }
+        let (host, port) = split_address(address).expect("the file was checked");
+        let host = self.setting("replica-announce-ip").unwrap_or(host);
+        let port = self
+            .setting("replica-announce-port")
+            .map_or(port.to_string(), String::from);
+        // Lower numbers are preferred, and 0 never.
+        let priority = self
+            .setting("replica-priority")
+            .and_then(|it| it.parse::<i32>().ok());
+        let role = match info.role()? {
+            Role::Primary => Role::Primary,
+            _ if self.setting("replica-read-only") == Some("no") => {
+                return Err(io::Error::other("`replica-read-only` must be `yes`"));
+            }
+            role => role,
+        };
+        Ok(Observation {
+            run: self.run.clone(),
+            address: join_address(host, port),
+            role,
+            log: info.log()?,
+            attached: info
+                .number("connected_slaves")?
+                .try_into()
+                .unwrap_or(u32::MAX),
+            priority: priority.map_or(i32::MIN, |it| -it),
+            has_fence: self.clocks.is_some(),
+        })
+    }
+
+    async fn close_clients(&mut self) -> io::Result<()> {
+        for kind in ["normal", "pubsub"] {
+            self.connection
+                .call(&["CLIENT", "KILL", "TYPE", kind])
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn unpause(&mut self, clients: &mut Clients) -> io::Result<()> {
+        if clients.paused_until.is_some() {
+            self.connection.call(&["CLIENT", "UNPAUSE"]).await?;
+            clients.paused_until = None;
+        }
+        Ok(())
+    }
+
+    /// Unlike `REPLICAOF NO ONE`, this keeps the history, and takes no writes.
+    async fn park(&mut self, role: &Role, clients: &mut Clients) -> io::Result<()> {
+        self.connection
+            .call(&["REPLICAOF", "127.0.0.1", "0"])
+            .await?;
+        if *role == Role::Primary {
+            self.set_deadline(Time::ZERO).await?;
+            self.close_clients().await?;
+        }
+        self.unpause(clients).await
+    }
+
+    /// Returns whether the role may have changed.
+    async fn carry_out(
+        &mut self,
+        order: &Order,
+        role: &Role,
+        clients: &mut Clients,
+    ) -> io::Result<bool> {
+        clients.may_be_stale |= *role == Role::Primary;
+        match (order, role) {
+            (Order::Observe, _) | (Order::Park, Role::Parked) => return Ok(false),
+            (Order::Park, _) | (Order::Follow { .. }, Role::Primary) => {
+                self.park(role, clients).await?;
+            }
+            (Order::Follow { address, .. }, Role::Following { address: is, .. })
+                if address == is =>
+            {
+                return Ok(false);
+            }
+            (Order::Follow { address, .. }, _) => {
+                let (host, port) = split_address(address).ok_or_else(|| {
+                    io::Error::other(format!(
+                        "the primary's address `{address}` is not HOST:PORT"
+                    ))
+                })?;
+                self.connection
+                    .call(&["REPLICAOF", host, &port.to_string()])
+                    .await?;
+                if std::mem::take(&mut clients.may_be_stale) {
+                    self.close_clients().await?;
+                }
+            }
+            (Order::Lead { until, .. }, Role::Primary) => {
+                self.set_deadline(*until).await?;
+                self.unpause(clients).await?;
+                return Ok(false);
+            }
+            (Order::Lead { until, .. }, Role::Parked) if boot_time() < *until => {
+                self.set_deadline(*until).await?;
+                self.connection.call(&["REPLICAOF", "NO", "ONE"]).await?;
+                // They came for a replica.
+                self.close_clients().await?;
+            }
+            (Order::Quiesce { until }, Role::Primary) => {
+                self.set_deadline(*until).await?;
+                clients.paused_until = Some(boot_time() + PAUSE);
+                let ms = PAUSE.as_millis().to_string();
+                self.connection
+                    .call(&["CLIENT", "PAUSE", &ms, "WRITE"])
+                    .await?;
+            }
+            (Order::Lead { .. } | Order::Quiesce { .. }, _) => return Ok(false),
+        }
+        Ok(true)
+    }
+}
+
+impl Redis {
+    pub(super) fn new(config: RedisConfig) -> Self {
+        Self {
+            config,
+            server: None,
+            clients: Clients::default(),
+        }
+    }
+
+    pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Observation, Outage> {
+        let tried = tokio::time::timeout(ORDER_TIMEOUT, self.try_order(order)).await;
+        let result = tried.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        result.map_err(|error| {
+            let why = format!("Redis at {}: {error}", self.config.address);
+            match error.kind() {
+                io::ErrorKind::ConnectionRefused => Outage::Stopped(why),
+                _ => Outage::Unknown(why),
+            }
+        })
+    }
+
+    async fn try_order(&mut self, order: &Order) -> io::Result<Observation> {
+        if let Some(server) = self.server.take() {
+            match self.use_server(server, order).await {
+                Err(error) if error.kind() != io::ErrorKind::Other => {}
+                result => return result,
+            }
+        }
+        // The order was made for the run that was last observed, and this may be another.
+        let server = Server::open(&self.config).await?;
+        self.use_server(server, &Order::Observe).await
+    }
+
+    /// Keeps the connection unless it has failed.
+    async fn use_server(&mut self, mut server: Server, order: &Order) -> io::Result<Observation> {
+        let (address, clients) = (&self.config.address, &mut self.clients);
+        let result: io::Result<Observation> = async {
+            let mut seen = server.observe(address).await?;
+            if server.carry_out(order, &seen.role, clients).await? {
+                seen = server.observe(address).await?;
+            }
+            let is_paused = clients.paused_until.is_some_and(|it| boot_time() < it);
+            if is_paused && seen.role == Role::Primary && matches!(order, Order::Quiesce { .. }) {
+                seen.role = Role::Quiesced;
+            }
+            Ok(seen)
+        }
+        .await;
+        if !result
+            .as_ref()
+            .is_err_and(|it| it.kind() != io::ErrorKind::Other)
+        {
+            self.server = Some(server);
+        }
+        result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offset_counts_only_while_the_replica_vouches_for_it() {
+        for (own, expected) in [("900", Some(900)), ("1", None), ("0", None)] {
+            let text = format!(
+                "master_replid2:0\r\nmaster_replid:ab\r\nmaster_repl_offset:900\r\nslave_repl_offset:{own}\r\n"
+            );
+            let (id, is_empty) = ("ab".into(), true);
+            assert_eq!(
+                Info(text).log().unwrap(),
+                Log::History {
+                    id,
+                    offset: expected,
+                    is_empty
+                }
+            );
+        }
+    }
+}

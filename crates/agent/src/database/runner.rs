@@ -1,0 +1,492 @@
+//! Feeds one database's [`Manager`], and carries out what it decides.
+
+use std::collections::BTreeMap;
+use std::fs::{DirBuilder, File};
+use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_client::api::GroupDetail;
+use quorate_client::{
+    Client, FencingToken, GroupName, Leadership, NodeName, NodeSpec, ReplicaDirective,
+    ReplicaReport, Session, SessionEvent, SessionOptions, Time, boot_time,
+};
+use quorate_failover::{
+    Manager, Observation, Order, Outage, Output, Question, Role, Settings, Status, Stored,
+};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
+use tokio::task::{AbortHandle, JoinSet};
+
+use super::config::DatabaseConfig;
+use super::exec::Exec;
+use super::hosting::{Hosting, Input, read_group};
+use super::peers::{Asked, Peer};
+use super::redis::Redis;
+use super::{FIRST_PRIMARY_LABEL, Handle, PAUSED_LABEL, Published, setting, shard_of};
+use crate::config::Config;
+use crate::journal::write_durably;
+use crate::log::log;
+use crate::resp::Login;
+use crate::serve::AgentError;
+use crate::session::{file_name, state_directories};
+
+/// How often Redis is asked. It bounds how long its death goes unnoticed.
+const REDIS_INTERVAL: Duration = Duration::from_millis(100);
+
+/// What the runner's tasks send it.
+struct Inputs {
+    results: mpsc::UnboundedReceiver<Result<Observation, Outage>>,
+    answers: mpsc::UnboundedReceiver<(Time, Status)>,
+    questions: mpsc::Receiver<(Question, oneshot::Sender<Status>)>,
+    groups: mpsc::UnboundedReceiver<Option<GroupDetail>>,
+}
+
+/// The other agents.
+struct Peers {
+    login: Login,
+    /// Each one's URL, and the task that asks it.
+    tasks: BTreeMap<NodeName, (String, AbortHandle)>,
+    asked: watch::Sender<Asked>,
+    answers: mpsc::UnboundedSender<(Time, Status)>,
+}
+
+/// The servers' side.
+struct Backbone {
+    client: Client,
+    options: SessionOptions,
+    hosting: Option<Hosting>,
+    session: Option<Session>,
+    /// The session's last tenure as the leader.
+    leadership: Option<Leadership>,
+    has_group: bool,
+    is_paused: bool,
+    group_changed: Arc<Notify>,
+}
+
+pub(crate) struct Runner {
+    handle: Handle,
+    node: NodeName,
+    manager: Manager,
+    /// The file of [`Stored`], and the lock that keeps a second agent out.
+    state: (PathBuf, File),
+    orders: mpsc::UnboundedSender<Order>,
+    inputs: Inputs,
+    peers: Peers,
+    backbone: Backbone,
+    published: watch::Sender<Published>,
+    tasks: JoinSet<()>,
+}
+
+fn open_state(path: &Path) -> io::Result<(Stored, File)> {
+    let directory = path.parent().expect("it has a name");
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(directory)?;
+    let lock = File::create(path.with_extension("lock"))?;
+    lock.try_lock()
+        .map_err(|_| io::Error::other("another agent manages this database"))?;
+    match std::fs::read(path) {
+        Ok(bytes) => Ok((serde_json::from_slice(&bytes)?, lock)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok((Stored::default(), lock)),
+        Err(error) => Err(error),
+    }
+}
+
+async fn drive(
+    config: DatabaseConfig,
+    node: NodeName,
+    mut orders: mpsc::UnboundedReceiver<Order>,
+    results: mpsc::UnboundedSender<Result<Observation, Outage>>,
+) {
+    let mut redis = config.redis.map(Redis::new);
+    let mut exec = config.exec.map(|it| Exec::new(it, node));
+    while let Some(order) = orders.recv().await {
+        let result = match (&mut redis, &mut exec) {
+            (Some(redis), _) => redis.carry_out(&order).await,
+            (_, Some(exec)) => exec.carry_out(&order).await,
+            (None, None) => unreachable!("the file was checked"),
+        };
+        // The runner may have ended.
+        let _ = results.send(result);
+    }
+}
+
+fn describe(status: &Status) -> String {
+    let role = match (&status.role, &status.serving) {
+        (_, Some(serving)) if serving.is_on_promises => {
+            "the primary, by its replicas' promises".into()
+        }
+        (_, Some(serving)) => format!("the primary, with token {}", serving.token),
+        (
+            Some(Role::Following {
+                address,
+                is_linked: true,
+            }),
+            _,
+        ) => format!("a replica of {address}"),
+        (Some(Role::Following { address, .. }), _) => format!("connecting to {address}"),
+        (Some(Role::Parked), _) => "parked".into(),
+        (Some(_), _) => "up".into(),
+        (None, _) => "down".into(),
+    };
+    let problem = status.problem.as_ref().map(|it| format!("; {it}"));
+    format!("the database is {role}{}", problem.unwrap_or_default())
+}
+
+impl Runner {
+    /// Starts the driver of one of the file's databases.
+    pub(crate) fn new(client: &Client, config: &Config, name: &str) -> Result<Self, AgentError> {
+        const CHECKED: &str = "`Config::parse` has checked it";
+        let (database, own) = (&config.databases[name], config.for_database(name, None));
+        let (node, set) = (
+            NodeName::new(&own.node).expect(CHECKED),
+            GroupName::new(name).expect(CHECKED),
+        );
+        let (port, ttl) = (config.sentinel.as_ref().expect(CHECKED), database.ttl());
+        let directory = state_directories(config).into_iter().next();
+        let directory = directory.ok_or_else(|| {
+            AgentError::State("~/.local/state".into(), io::Error::other("HOME is not set"))
+        })?;
+        let path = directory.join(format!("databases/{}.json", file_name(&own.node)));
+        let (stored, lock) = open_state(&path).map_err(|it| AgentError::State(path.clone(), it))?;
+        let interval = if database.redis.is_some() {
+            REDIS_INTERVAL
+        } else {
+            ttl / 4
+        };
+        let settings = Settings {
+            node: node.clone(),
+            port: port.url(),
+            ttl,
+            interval,
+            seed: quorate_client::replica::new_data_id().0,
+        };
+        let manager = Manager::new(settings, stored, boot_time());
+        let published = watch::Sender::new(Published {
+            view: manager.view(boot_time()),
+            ports: Vec::new(),
+            confirmed_until: Time::ZERO,
+            is_paused: false,
+        });
+        let (orders, to_drive) = mpsc::unbounded_channel();
+        let (result, results) = mpsc::unbounded_channel();
+        let (answer, answers) = mpsc::unbounded_channel();
+        let (question, questions) = mpsc::channel(16);
+        let (group, groups) = mpsc::unbounded_channel();
+        let (shard, group_changed) = (shard_of(&set).expect(CHECKED), Arc::default());
+        let mut tasks = JoinSet::new();
+        tasks.spawn(drive(database.clone(), node.clone(), to_drive, result));
+        tasks.spawn(read_group(
+            client.clone(),
+            shard.clone(),
+            Arc::clone(&group_changed),
+            group,
+        ));
+        let mut spec = NodeSpec::new(node.clone());
+        spec.labels = own.labels;
+        Ok(Self {
+            handle: Handle {
+                set,
+                shard,
+                ttl,
+                published: published.subscribe(),
+                interval,
+                questions: question,
+            },
+            node,
+            manager,
+            state: (path, lock),
+            orders,
+            inputs: Inputs {
+                results,
+                answers,
+                questions,
+                groups,
+            },
+            peers: Peers {
+                login: port.login(),
+                tasks: BTreeMap::new(),
+                asked: watch::Sender::default(),
+                answers: answer,
+            },
+            backbone: Backbone {
+                client: client.clone(),
+                options: SessionOptions {
+                    ttl,
+                    ..SessionOptions::for_node(spec)
+                },
+                hosting: None,
+                session: None,
+                leadership: None,
+                has_group: false,
+                is_paused: false,
+                group_changed,
+            },
+            published,
+            tasks,
+        })
+    }
+
+    pub(crate) fn handle(&self) -> Handle {
+        self.handle.clone()
+    }
+
+    /// Manages the database until `stop` is ready, and a primary has handed over.
+    pub(crate) async fn run(mut self, stop: impl Future<Output = ()>) -> Result<(), AgentError> {
+        let (mut stop, mut is_stopping) = (pin!(stop), false);
+        self.step().await?;
+        while !self.manager.has_left(boot_time()) {
+            let wait = self.manager.wake_at(boot_time()).since(boot_time());
+            let (hosting, mut reply) = (self.backbone.hosting.as_mut(), None);
+            tokio::select! {
+                Some(result) = self.inputs.results.recv() => self.manager.on_result(boot_time(), result),
+                Some((at, status)) = self.inputs.answers.recv() => self.manager.on_answer(at, status),
+                Some((question, to)) = self.inputs.questions.recv() => {
+                    reply = Some((to, self.manager.on_question(boot_time(), question)));
+                }
+                Some(group) = self.inputs.groups.recv() => self.on_group(group),
+                Some(input) = async { Some(hosting?.inputs.recv().await) } => self.on_session(input),
+                Some(ended) = self.tasks.join_next() => {
+                    assert!(!ended.is_err_and(|it| it.is_panic()), "a task of the database has panicked");
+                }
+                () = &mut stop, if !is_stopping => {
+                    is_stopping = true;
+                    self.leave();
+                }
+                () = tokio::time::sleep(wait) => {}
+            }
+            self.step().await?;
+            if let Some((to, status)) = reply {
+                // The asker may be gone.
+                let _ = to.send(status);
+            }
+        }
+        // A paused primary goes on: its session has to expire.
+        if let Some(hosting) = self
+            .backbone
+            .hosting
+            .take()
+            .filter(|_| !self.manager.has_tenure())
+        {
+            drop(hosting.close().await);
+        }
+        std::mem::forget(self.backbone.session);
+        Ok(())
+    }
+
+    fn leave(&mut self) {
+        self.manager.on_leave(boot_time());
+        let hands_over = self.manager.has_tenure() && !self.backbone.is_paused;
+        if let Some(session) = self.backbone.session.clone().filter(|_| hands_over) {
+            let shard = self.handle.shard.clone();
+            self.tasks
+                .spawn(async move { drop(session.withdraw([shard]).await) });
+        }
+    }
+
+    fn on_group(&mut self, group: Option<GroupDetail>) {
+        self.backbone.has_group = group.is_some();
+        let Some(GroupDetail {
+            group, contenders, ..
+        }) = group
+        else {
+            return self.manager.on_unfounded();
+        };
+        let is_first = setting(&group.spec, FIRST_PRIMARY_LABEL) == Some(self.node.as_str());
+        self.backbone.is_paused = setting(&group.spec, PAUSED_LABEL).is_some();
+        self.manager.on_settings(is_first, self.backbone.is_paused);
+        self.peers.tasks.retain(|node, (_, task)| {
+            let is_gone =
+                contenders.iter().all(|it| it.node != *node) && self.manager.forget_peer(node);
+            is_gone.then(|| task.abort()).is_none()
+        });
+        for contender in &contenders {
+            self.add_peer(&contender.node, &contender.spec.configuration.endpoints);
+        }
+    }
+
+    fn add_peer(&mut self, node: &NodeName, endpoints: &[String]) {
+        let known = self.peers.tasks.get(node).map(|(url, _)| url);
+        let Some(url) = endpoints
+            .get(1)
+            .filter(|it| *node != self.node && known != Some(it))
+        else {
+            return;
+        };
+        let peer = Peer {
+            node: node.clone(),
+            url: url.clone(),
+            set: self.handle.set.clone(),
+            login: self.peers.login.clone(),
+            ttl: self.handle.ttl,
+        };
+        let asking = peer.keep_asking(self.peers.asked.subscribe(), self.peers.answers.clone());
+        let entry = (url.clone(), self.tasks.spawn(asking));
+        if let Some((_, old)) = self.peers.tasks.insert(node.clone(), entry) {
+            old.abort();
+        }
+    }
+
+    fn end_session(&mut self) {
+        self.manager.on_unassigned(boot_time());
+        (self.backbone.session, self.backbone.leadership) = (None, None);
+        drop(self.backbone.hosting.take().map(Hosting::close));
+    }
+
+    fn on_session(&mut self, input: Option<Input>) {
+        match input {
+            Some(Input::Opened(session)) => self.backbone.session = Some(session),
+            Some(Input::Event(event)) => self.on_event(event),
+            None => {
+                log(&format!("{}: the session was lost", self.handle.set));
+                self.end_session();
+            }
+        }
+    }
+
+    fn on_event(&mut self, event: SessionEvent) {
+        let (now, shard) = (boot_time(), &self.handle.shard);
+        match event {
+            SessionEvent::Replica { directive } => self.on_directive(directive),
+            SessionEvent::ReplicaStanding { directives } => {
+                if !directives
+                    .iter()
+                    .any(|it| matches!(it, ReplicaDirective::Host(_)))
+                {
+                    self.manager.on_unassigned(now);
+                }
+                directives.into_iter().for_each(|it| self.on_directive(it));
+            }
+            SessionEvent::Poll { leadership, .. } if leadership.group() == shard => {
+                self.manager
+                    .on_poll(now, leadership.tenure().clone(), leadership.fencing_token());
+            }
+            // The poll has shown that this copy lacks nothing.
+            SessionEvent::Elected { leadership, .. } => {
+                drop(leadership.ready(quorate_client::Position(0)));
+            }
+            SessionEvent::Active { leadership, .. } => self.backbone.leadership = Some(leadership),
+            SessionEvent::HandoverRequested {
+                leadership,
+                successor,
+                ..
+            } => {
+                self.manager
+                    .on_handover(now, leadership.fencing_token(), successor);
+                self.backbone.leadership = Some(leadership);
+            }
+            SessionEvent::Continue { leadership } => {
+                self.manager.on_continue(leadership.fencing_token());
+            }
+            SessionEvent::Revoked { leadership } => {
+                self.manager.on_revoked(now, leadership.fencing_token());
+                self.backbone.leadership = Some(leadership);
+            }
+            SessionEvent::Lost { tenure, .. } => {
+                if let Some(lost) = self
+                    .backbone
+                    .leadership
+                    .take_if(|it| *it.tenure() == tenure)
+                {
+                    self.manager.on_ended(now, lost.fencing_token());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_directive(&mut self, directive: ReplicaDirective) {
+        match directive {
+            ReplicaDirective::Host(assignment) if assignment.shard.name == self.handle.shard => {
+                if let Some(leader) = &assignment.leader {
+                    self.add_peer(&leader.node, &leader.endpoints);
+                }
+                self.manager.on_assignment(boot_time(), *assignment);
+                self.backbone.group_changed.notify_one();
+            }
+            // The data stays: only an operator deletes a database.
+            ReplicaDirective::Delete(shard) => {
+                if shard.name == self.handle.shard {
+                    self.manager.on_deleted(boot_time(), shard.id);
+                }
+                self.report(ReplicaReport::Deleted { shard });
+            }
+            _ => {}
+        }
+    }
+
+    fn report(&self, report: ReplicaReport) {
+        if let Some(hosting) = &self.backbone.hosting {
+            // The session may be over.
+            let _ = hosting.reports.send(report);
+        }
+    }
+
+    fn leadership(&self, token: FencingToken) -> Option<&Leadership> {
+        let leadership = self.backbone.leadership.as_ref();
+        leadership.filter(|it| it.fencing_token() == token)
+    }
+
+    async fn step(&mut self) -> Result<(), AgentError> {
+        if let Some(leadership) = &self.backbone.leadership {
+            let until = leadership.valid_until().unwrap_or_default();
+            self.manager.on_lease(leadership.fencing_token(), until);
+        }
+        for output in self.manager.step(boot_time()) {
+            match output {
+                Output::Store(stored) => self.store(&stored).await?,
+                Output::Order(order) => drop(self.orders.send(order)),
+                Output::Report(report) => self.report(report),
+                Output::Release(token) => drop(self.leadership(token).map(|it| it.release(None))),
+                Output::Decline(token) => drop(self.leadership(token).map(Leadership::decline)),
+                Output::Ask(question) => self.peers.asked.send_modify(|(last, news)| {
+                    (*last, *news) = (question, *news + u64::from(question.has_news));
+                }),
+            }
+        }
+        let backbone = &mut self.backbone;
+        match (self.manager.wants_session(boot_time()), &backbone.hosting) {
+            (true, None) if backbone.has_group => {
+                let (client, options) = (backbone.client.clone(), backbone.options.clone());
+                backbone.hosting = Some(Hosting::start(client, options, self.handle.set.clone()));
+            }
+            (false, Some(_)) => self.end_session(),
+            _ => {}
+        }
+        self.publish();
+        Ok(())
+    }
+
+    async fn store(&self, stored: &Stored) -> Result<(), AgentError> {
+        let (path, bytes) = (
+            self.state.0.clone(),
+            serde_json::to_vec(stored).expect("it is plain data"),
+        );
+        let written = tokio::task::spawn_blocking(move || write_durably(&path, &bytes)).await;
+        let written = written.unwrap_or_else(|panic| Err(io::Error::other(panic)));
+        written.map_err(|error| AgentError::State(self.state.0.clone(), error))
+    }
+
+    fn publish(&self) {
+        let session = self.backbone.session.as_ref();
+        let next = Published {
+            view: self.manager.view(boot_time()),
+            ports: self
+                .peers
+                .tasks
+                .values()
+                .map(|(url, _)| url.clone())
+                .collect(),
+            confirmed_until: session.and_then(Session::valid_until).unwrap_or_default(),
+            is_paused: self.backbone.is_paused,
+        };
+        let state = describe(&next.view.own);
+        if describe(&self.published.send_replace(next).view.own) != state {
+            log(&format!("{}: {state}", self.handle.set));
+        }
+    }
+}

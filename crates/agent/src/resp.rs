@@ -1,0 +1,200 @@
+//! Redis' protocol on a connection: to a database, to another agent, and from clients.
+
+mod reply;
+mod tls;
+
+use std::io;
+
+pub use redis_protocol::resp2::types::OwnedFrame as Frame;
+pub(crate) use reply::Reply;
+use serde::Deserialize;
+pub use tls::TlsFiles;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+/// The most that a request, or an answer to an agent, may have.
+const FRAME_BYTES_MAX: usize = 64 * 1024;
+/// The decoder recurses for each array, so it never sees more than so many.
+const ARRAYS_MAX: usize = 64;
+
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+/// How to get into a database or a Sentinel port.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+pub struct Login {
+    /// An ACL user.
+    pub user: Option<String>,
+    /// Its password, or that of `requirepass`.
+    pub password: Option<String>,
+    /// Without it, the connection is plain.
+    pub tls: Option<TlsFiles>,
+}
+
+/// Splits `HOST:PORT`. An IPv6 address loses its brackets.
+#[must_use]
+pub fn split_address(address: &str) -> Option<(&str, u16)> {
+    let (host, port) = address.rsplit_once(':')?;
+    let host = match host.strip_prefix('[') {
+        Some(inner) => inner.strip_suffix(']')?,
+        None => Some(host).filter(|it| !it.contains(':'))?,
+    };
+    let is_host = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || c == '/');
+    Some((host, port.parse().ok()?)).filter(|_| is_host)
+}
+
+/// The reverse of [`split_address`].
+#[must_use]
+pub fn join_address(host: &str, port: impl std::fmt::Display) -> String {
+    match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
+    }
+}
+
+/// A frame's text; empty if it has none.
+#[must_use]
+pub fn text_of(frame: &Frame) -> String {
+    match frame {
+        Frame::SimpleString(bytes) | Frame::BulkString(bytes) => {
+            String::from_utf8_lossy(bytes).into()
+        }
+        Frame::Error(text) => text.clone(),
+        Frame::Integer(number) => number.to_string(),
+        Frame::Array(_) | Frame::Null => String::new(),
+    }
+}
+
+fn invalid(why: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why.into())
+}
+
+/// The first frame and its length, if it is complete. A line that is no frame is split into words.
+fn decode(buffer: &[u8]) -> io::Result<Option<(Frame, usize)>> {
+    let mut stars = (0..buffer.len()).filter(|at| buffer[*at] == b'*');
+    let end = stars
+        .nth(ARRAYS_MAX)
+        .unwrap_or(usize::MAX)
+        .min(FRAME_BYTES_MAX);
+    let window = &buffer[..end.min(buffer.len())];
+    let decoded = match window.first() {
+        Some(b'*' | b'$' | b'+' | b'-' | b':') => redis_protocol::resp2::decode::decode(window)
+            .map_err(|_| invalid("Protocol error: malformed frame"))?,
+        _ => window.iter().position(|it| *it == b'\n').map(|at| {
+            let words = window[..at]
+                .split(u8::is_ascii_whitespace)
+                .filter(|it| !it.is_empty());
+            (
+                Frame::Array(words.map(|it| Frame::BulkString(it.into())).collect()),
+                at + 1,
+            )
+        }),
+    };
+    match decoded {
+        None if buffer.len() >= end => Err(invalid(format!(
+            "Protocol error: a request may have {FRAME_BYTES_MAX} bytes and {ARRAYS_MAX} asterisks"
+        ))),
+        decoded => Ok(decoded),
+    }
+}
+
+/// One connection. After an error, drop it.
+pub struct Connection {
+    stream: Box<dyn Stream>,
+    buffer: Vec<u8>,
+}
+
+impl Connection {
+    pub(crate) fn new(stream: Box<dyn Stream>) -> Self {
+        let buffer = Vec::new();
+        Self { stream, buffer }
+    }
+
+    /// Connects and logs in. It has no timeout.
+    ///
+    /// # Errors
+    /// Those of the network and of TLS, or the server's refusal.
+    pub async fn open(address: &str, login: &Login) -> io::Result<Self> {
+        let stream = TcpStream::connect(address).await?;
+        stream.set_nodelay(true)?;
+        let mut connection = Self::new(match &login.tls {
+            Some(files) => files.connect(address, stream).await?,
+            None => Box::new(stream),
+        });
+        if let Some(password) = &login.password {
+            let user = login.user.as_deref().unwrap_or("default");
+            connection.call(&["AUTH", user, password]).await?;
+        }
+        Ok(connection)
+    }
+
+    /// The next frame. Cancelling it loses nothing.
+    ///
+    /// # Errors
+    /// The connection has ended, or the frame is malformed or too large.
+    pub async fn read(&mut self) -> io::Result<Frame> {
+        loop {
+            if let Some((frame, length)) = decode(&self.buffer)? {
+                self.buffer.drain(..length);
+                return Ok(frame);
+            }
+            self.buffer.reserve(1024);
+            if self.stream.read_buf(&mut self.buffer).await? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+    }
+
+    pub(crate) async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.stream.write_all(bytes).await?;
+        self.stream.flush().await
+    }
+
+    /// Sends commands without waiting for their answers.
+    ///
+    /// # Errors
+    /// The connection has ended.
+    pub async fn send(&mut self, commands: &[&[&str]]) -> io::Result<()> {
+        let encode = |words: &&[&str]| Reply::texts(words.iter()).encode(false);
+        self.write(&commands.iter().flat_map(encode).collect::<Vec<_>>())
+            .await
+    }
+
+    /// Runs a command.
+    ///
+    /// # Errors
+    /// Those of [`read`](Self::read). If the server refuses the command, the kind is `Other`, and
+    /// the connection is still good.
+    pub async fn call(&mut self, words: &[&str]) -> io::Result<Frame> {
+        self.send(&[words]).await?;
+        match self.read().await? {
+            Frame::Error(why) => Err(io::Error::other(format!("{}: {why}", words[0]))),
+            frame => Ok(frame),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deep_or_large_requests_are_refused_and_long_pipelines_are_not() {
+        assert!(decode("*1\r\n".repeat(10_000).as_bytes()).is_err());
+        assert!(decode(&[b'x'; FRAME_BYTES_MAX]).is_err());
+        assert_eq!(
+            decode(b"*9223372036854775807\r\n$9223372036854775807\r\n").unwrap(),
+            None
+        );
+        let pipeline = "*1\r\n$4\r\nPING\r\n".repeat(1_000);
+        assert_eq!(decode(pipeline.as_bytes()).unwrap().unwrap().1, 14);
+    }
+
+    #[test]
+    fn addresses_have_a_host_and_a_port() {
+        assert_eq!(split_address("[::1]:6379"), Some(("::1", 6379)));
+        for wrong in ["::1:6379", "host", ":1", "redis://host:1", "host:70000"] {
+            assert_eq!(split_address(wrong), None, "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! The Sentinel port: tells clients where the primaries are, and other agents how this one is
+//! (docs/redis.md#the-sentinel-port).
+
+mod client;
+mod events;
+mod metrics;
+mod queries;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_client::Client;
+use rustix::process::{Resource, getrlimit};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, broadcast};
+use tokio::time::{sleep, timeout};
+
+use crate::database::Handle;
+use crate::database::config::SentinelConfig;
+use crate::resp::{Connection, Reply, Stream};
+use crate::serve::AgentError;
+use events::Event;
+
+const CLIENTS_MAX: u64 = 10_000;
+/// Files that clients cannot take from the agent.
+const FILES_RESERVED: u64 = 256;
+/// For a handshake, a login, and a client that does not read.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// What all connections share.
+struct Port {
+    config: SentinelConfig,
+    client: Client,
+    databases: Vec<Handle>,
+    events: broadcast::Sender<Event>,
+}
+
+impl Port {
+    fn database(&self, name: &str) -> Result<&Handle, Reply> {
+        let found = self.databases.iter().find(|it| it.set.as_str() == name);
+        found.ok_or_else(|| Reply::error("ERR No such master with that name"))
+    }
+}
+
+async fn bind(address: SocketAddr) -> Result<TcpListener, AgentError> {
+    let bound = TcpListener::bind(address).await;
+    bound.map_err(|error| AgentError::Listen(address.to_string(), error))
+}
+
+/// Serves the port, and metrics if they are asked for, until the process ends.
+pub(crate) async fn start(
+    config: &SentinelConfig,
+    client: &Client,
+    databases: Vec<Handle>,
+) -> Result<(), AgentError> {
+    let listener = bind(config.listen).await?;
+    if let Some(address) = config.metrics_listen {
+        tokio::spawn(metrics::serve(bind(address).await?, databases.clone()));
+    }
+    let events = broadcast::Sender::new(256);
+    for database in &databases {
+        tokio::spawn(events::publish(database.clone(), events.clone()));
+    }
+    let (config, client) = (config.clone(), client.clone());
+    tokio::spawn(accept(
+        listener,
+        Arc::new(Port {
+            config,
+            client,
+            databases,
+            events,
+        }),
+    ));
+    Ok(())
+}
+
+async fn accept(listener: TcpListener, port: Arc<Port>) {
+    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let limit = files.saturating_sub(FILES_RESERVED).clamp(16, CLIENTS_MAX);
+    let places = Arc::new(Semaphore::new(limit as usize));
+    for id in 1.. {
+        let Ok((stream, _)) = listener.accept().await else {
+            sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
+        let Ok(place) = Arc::clone(&places).try_acquire_owned() else {
+            drop(stream.try_write(b"-ERR max number of clients reached\r\n"));
+            continue;
+        };
+        let port = Arc::clone(&port);
+        tokio::spawn(async move {
+            if let Ok(Ok(stream)) = timeout(CLIENT_TIMEOUT, secure(&port, stream)).await {
+                client::serve(&port, id, Connection::new(stream)).await;
+            }
+            drop(place);
+        });
+    }
+}
+
+async fn secure(port: &Port, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
+    stream.set_nodelay(true)?;
+    // Subscribers are silent, also once their host is gone.
+    rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
+    rustix::net::sockopt::set_tcp_keepidle(&stream, Duration::from_secs(60))?;
+    Ok(match &port.config.tls {
+        Some(files) => Box::new(
+            files
+                .acceptor(port.config.require_client_cert)?
+                .accept(stream)
+                .await?,
+        ),
+        None => Box::new(stream),
+    })
+}

@@ -1,0 +1,245 @@
+//! One client's connection: its login, its version of the protocol, and its subscriptions.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use ring::digest::{SHA256, digest};
+use tokio::sync::broadcast::Receiver;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::events::Event;
+use super::{CLIENT_TIMEOUT, Port, queries};
+use crate::resp::{Connection, Frame, Reply, text_of};
+
+/// Channels and patterns of one client, and the bytes of each.
+const SUBSCRIPTIONS_MAX: usize = 64;
+const CHANNEL_BYTES_MAX: usize = 128;
+/// Clients read from it which commands they may use.
+pub(super) const VERSION: &str = "7.0.0";
+
+struct Client<'a> {
+    port: &'a Port,
+    id: i64,
+    is_logged_in: bool,
+    is_resp3: bool,
+    channels: BTreeSet<String>,
+    patterns: BTreeSet<String>,
+    /// Set while it has subscriptions.
+    events: Option<Receiver<Event>>,
+}
+
+/// Serves a client until it leaves or misbehaves.
+pub(super) async fn serve(port: &Port, id: i64, mut connection: Connection) {
+    let mut client = Client {
+        port,
+        id,
+        is_logged_in: port.config.password.is_none(),
+        is_resp3: false,
+        channels: BTreeSet::new(),
+        patterns: BTreeSet::new(),
+        events: None,
+    };
+    let (login_deadline, mut is_last) = (Instant::now() + CLIENT_TIMEOUT, false);
+    while !is_last {
+        let events = client.events.as_mut();
+        let replies = tokio::select! {
+            frame = connection.read() => match frame {
+                Ok(Frame::Array(words)) => {
+                    let words: Vec<_> = words.iter().map(text_of).collect();
+                    is_last = words.first().is_some_and(|it| it.eq_ignore_ascii_case("quit"));
+                    client.on_request(&words).await
+                }
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                    is_last = true;
+                    vec![Reply::error(format!("ERR {error}"))]
+                }
+                _ => return,
+            },
+            Some(event) = async { Some(events?.recv().await) } => match event {
+                Ok(Event::Message { channel, text }) => client.messages(channel, &text),
+                // It has to ask again, here or elsewhere.
+                Ok(Event::Unknown) | Err(_) => return,
+            },
+            () = sleep_until(login_deadline), if !client.is_logged_in => return,
+        };
+        let bytes: Vec<_> = replies
+            .into_iter()
+            .flat_map(|it| it.encode(client.is_resp3))
+            .collect();
+        if !matches!(
+            timeout(CLIENT_TIMEOUT, connection.write(&bytes)).await,
+            Ok(Ok(()))
+        ) {
+            return;
+        }
+        // A long pipeline must not delay the agent's own work.
+        tokio::task::yield_now().await;
+    }
+}
+
+/// Whether a channel matches a pattern, in which only `*` is special.
+fn matches(pattern: &str, channel: &str) -> bool {
+    let Some((head, tail)) = pattern.split_once('*') else {
+        return pattern == channel;
+    };
+    let (middle, end) = tail.rsplit_once('*').unwrap_or(("", tail));
+    let rest = channel
+        .strip_prefix(head)
+        .and_then(|it| it.strip_suffix(end));
+    let find = |rest: &'_ str, part: &str| Some(rest[rest.find(part)? + part.len()..].to_owned());
+    rest.is_some_and(|it| {
+        middle
+            .split('*')
+            .try_fold(it.to_owned(), |rest, part| find(&rest, part))
+            .is_some()
+    })
+}
+
+impl Client<'_> {
+    async fn on_request(&mut self, words: &[String]) -> Vec<Reply> {
+        let Some((name, arguments)) = words.split_first() else {
+            return Vec::new();
+        };
+        let name = name.to_ascii_lowercase();
+        let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
+        let reply = match (name.as_str(), &arguments[..]) {
+            ("quit", _) => Ok(Reply::ok()),
+            ("auth", [password]) => self.log_in("default", password),
+            ("auth", [user, password]) => self.log_in(user, password),
+            ("hello", arguments) => self.hello(arguments),
+            _ if !self.is_logged_in => Err(Reply::error("NOAUTH Authentication required.")),
+            ("subscribe" | "psubscribe", [_, ..]) | ("unsubscribe" | "punsubscribe", _) => {
+                return self.subscribe(&name, &arguments);
+            }
+            ("ping", [] | [_]) if self.events.is_some() && !self.is_resp3 => {
+                Ok(Reply::texts(["pong", arguments.first().unwrap_or(&"")]))
+            }
+            ("ping", []) => Ok(Reply::Status("PONG".into())),
+            ("ping" | "echo", [text]) => Ok(Reply::text(text)),
+            ("client", [what, ..])
+                if ["setname", "setinfo"].contains(&what.to_ascii_lowercase().as_str()) =>
+            {
+                Ok(Reply::ok())
+            }
+            (name, arguments) => queries::answer(self.port, name, arguments).await,
+        };
+        vec![reply.unwrap_or_else(|error| error)]
+    }
+
+    fn log_in(&mut self, user: &str, password: &str) -> Result<Reply, Reply> {
+        let config = &self.port.config;
+        // Comparing digests takes no time that depends on the password.
+        let hash = |text: &str| digest(&SHA256, text.as_bytes());
+        let is_right = |expected: &String| {
+            user == config.user.as_deref().unwrap_or("default")
+                && hash(expected).as_ref() == hash(password).as_ref()
+        };
+        if !config.password.as_ref().is_none_or(is_right) {
+            return Err(Reply::error(
+                "WRONGPASS invalid username-password pair or user is disabled.",
+            ));
+        }
+        self.is_logged_in = true;
+        Ok(Reply::ok())
+    }
+
+    fn hello(&mut self, arguments: &[&str]) -> Result<Reply, Reply> {
+        let (is_resp3, mut options) = match arguments {
+            [] => (self.is_resp3, arguments),
+            [version @ ("2" | "3"), options @ ..] => (*version == "3", options),
+            _ => return Err(Reply::error("NOPROTO unsupported protocol version")),
+        };
+        while !options.is_empty() {
+            options = match options {
+                [name, user, password, rest @ ..] if name.eq_ignore_ascii_case("auth") => {
+                    self.log_in(user, password).map(|_| rest)?
+                }
+                [name, _, rest @ ..] if name.eq_ignore_ascii_case("setname") => rest,
+                _ => return Err(Reply::error("ERR Syntax error in HELLO option")),
+            };
+        }
+        if !self.is_logged_in {
+            return Err(Reply::error(
+                "NOAUTH HELLO must be called with the client already authenticated, or with AUTH",
+            ));
+        }
+        self.is_resp3 = is_resp3;
+        Ok(Reply::Map(vec![
+            ("server", Reply::text("redis")),
+            ("version", Reply::text(VERSION)),
+            ("proto", Reply::Integer(2 + i64::from(is_resp3))),
+            ("id", Reply::Integer(self.id)),
+            ("mode", Reply::text("sentinel")),
+            ("modules", Reply::List(Vec::new())),
+        ]))
+    }
+
+    fn subscribe(&mut self, command: &str, names: &[&str]) -> Vec<Reply> {
+        let (own, others) = match command.starts_with('p') {
+            true => (&mut self.patterns, self.channels.len()),
+            false => (&mut self.channels, self.patterns.len()),
+        };
+        let is_leaving = command.contains("un");
+        let is_too_much = own.len() + others + names.len() > SUBSCRIPTIONS_MAX
+            || names.iter().any(|it| it.len() > CHANNEL_BYTES_MAX);
+        if !is_leaving && is_too_much {
+            return vec![Reply::error(format!(
+                "ERR a client may have {SUBSCRIPTIONS_MAX} subscriptions of {CHANNEL_BYTES_MAX} bytes"
+            ))];
+        }
+        let mut names: Vec<_> = names.iter().map(|it| Some(it.to_string())).collect();
+        if names.is_empty() {
+            names.extend(own.iter().cloned().map(Some));
+            names.resize(names.len().max(1), None);
+        }
+        let confirm = |name: Option<String>| {
+            match &name {
+                Some(name) if is_leaving => drop(own.remove(name)),
+                name => own.extend(name.clone()),
+            }
+            let count = Reply::Integer((own.len() + others) as i64);
+            Reply::Push(vec![
+                Reply::text(command),
+                name.map_or(Reply::Null, Reply::Text),
+                count,
+            ])
+        };
+        let replies = names.into_iter().map(confirm).collect();
+        match own.len() + others {
+            0 => self.events = None,
+            _ => drop(
+                self.events
+                    .get_or_insert_with(|| self.port.events.subscribe()),
+            ),
+        }
+        replies
+    }
+
+    fn messages(&self, channel: &str, text: &str) -> Vec<Reply> {
+        let push = |words: &[&str]| Reply::Push(words.iter().map(Reply::text).collect());
+        let direct = self
+            .channels
+            .get(channel)
+            .map(|_| push(&["message", channel, text]));
+        let patterns = self.patterns.iter().filter(|it| matches(it, channel));
+        direct
+            .into_iter()
+            .chain(patterns.map(|it| push(&["pmessage", it, channel, text])))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::matches;
+
+    #[test]
+    fn asterisks_match_any_text() {
+        for pattern in ["*", "+switch-master", "+s*", "*master", "+*-*r"] {
+            assert!(matches(pattern, "+switch-master"), "{pattern}");
+        }
+        for pattern in ["", "-*", "*slave*", "+switch-master*r"] {
+            assert!(!matches(pattern, "+switch-master"), "{pattern}");
+        }
+    }
+}

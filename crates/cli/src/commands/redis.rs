@@ -1,0 +1,424 @@
+//! `quorate redis`: daily work on a replicated database. It is a set with one shard, whose nodes are
+//! agents (docs/redis.md).
+
+mod import;
+mod status;
+
+use std::time::Duration;
+
+use quorate_agent::database::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, node_of, setting, shard_of};
+use quorate_client::api::GroupDetail;
+use quorate_client::{
+    ApiErrorKind, Client, ElectionPolicy, GroupName, GroupSpec, NodeName, ReplicaStatus,
+    ShardOrder, ShardSpec,
+};
+
+use crate::args::Careful;
+use crate::commands::group::TransferArgs;
+use crate::context::{Context, group_name, node_name};
+use crate::exit::{Code, Failure};
+
+/// A declined or overdue switch is tried again after this long.
+const HANDOVER_DEADLINE_MS: u64 = 5_000;
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct RedisArgs {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Clone, Debug, clap::Subcommand)]
+enum Command {
+    /// Put a set under Quorate. Start its agents first, and stop its Sentinels.
+    Create(CreateArgs),
+    /// Show each replica's role, lag and fence. Exits with 1 if anything needs attention.
+    Status(status::StatusArgs),
+    /// Make another replica the primary, without losing a write.
+    Switch(SwitchArgs),
+    /// Add a replica. Start its Redis and its agent first.
+    Add(NodeArgs),
+    /// Take a replica out of the set. Its Redis is parked, and keeps its data.
+    Remove(NodeArgs),
+    /// Stop replacing a primary that hangs or is down, and stop switching, for manual maintenance.
+    Pause(SetArgs),
+    /// End a pause.
+    Resume(SetArgs),
+    /// Print an agent's file for this host, from its `sentinel.conf`.
+    Import(import::ImportArgs),
+}
+
+#[derive(Clone, Debug, clap::Args)]
+struct SetArgs {
+    /// The set's name, as in the agents' files.
+    set: String,
+    #[command(flatten)]
+    careful: Careful,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+struct NodeArgs {
+    #[command(flatten)]
+    set: SetArgs,
+    /// The `node` of its agent's file.
+    node: String,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+struct SwitchArgs {
+    #[command(flatten)]
+    set: SetArgs,
+    /// The next primary; by default the election chooses it.
+    #[arg(long, value_name = "NODE")]
+    to: Option<String>,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+struct CreateArgs {
+    #[command(flatten)]
+    set: SetArgs,
+    /// The node whose data the set begins with. All others copy it.
+    #[arg(long, value_name = "NODE")]
+    primary: String,
+    /// How many servers the set has, including the primary.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(2..=16))]
+    replicas: u32,
+    /// No failover loses a write that `WAIT N` has confirmed.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..16))]
+    wait_replicas: u32,
+}
+
+/// A set's names.
+struct Set {
+    name: GroupName,
+    shard: GroupName,
+}
+
+impl Set {
+    fn new(name: &str) -> anyhow::Result<Self> {
+        let name = group_name(name)?;
+        let shard = shard_of(&name).ok_or_else(|| Failure::usage("the set's name is too long"))?;
+        Ok(Self { name, shard })
+    }
+
+    /// Takes an agent's name, or that of its database's node.
+    fn node(&self, name: &str) -> anyhow::Result<NodeName> {
+        let agent = name.strip_suffix(&node_of("", self.name.as_str()));
+        node_name(&node_of(agent.unwrap_or(name), self.name.as_str()))
+    }
+
+    fn unknown(&self) -> anyhow::Error {
+        let failure = Failure::new(Code::NotFound, format!("there is no set `{}`", self.name));
+        failure
+            .with_hint("`quorate shards list` lists the sets, and `quorate redis create` makes one")
+            .into()
+    }
+
+    async fn group(&self, client: &Client) -> anyhow::Result<GroupDetail> {
+        client
+            .get_group(&self.shard)
+            .await
+            .map_err(|error| match error.api_kind() {
+                Some(ApiErrorKind::UnknownGroup) => self.unknown(),
+                _ => error.into(),
+            })
+    }
+
+    async fn spec(&self, client: &Client) -> anyhow::Result<ShardSpec> {
+        let sets = client.list_shards(None).await?.sets.into_iter();
+        let mut found = sets.filter(|it| it.set == self.name);
+        found.next().map(|it| it.spec).ok_or_else(|| self.unknown())
+    }
+
+    /// Waits until the shard's replicas satisfy `is_done`.
+    async fn wait(
+        &self,
+        context: &Context,
+        what: &str,
+        is_done: impl Fn(&[(NodeName, ReplicaStatus)]) -> bool,
+    ) -> anyhow::Result<()> {
+        let client = context.client()?;
+        let waited = tokio::time::timeout(context.timeout(), async {
+            while !is_done(&self.replicas(&client).await?) {
+                tokio::time::sleep(LOOK_INTERVAL).await;
+            }
+            Ok(())
+        });
+        waited.await.unwrap_or_else(|_| {
+            let failure = Failure::new(Code::Failed, format!("it is ordered, but after {:?} {what}", context.timeout()));
+            let hint = format!("it continues: see the agents' logs, `quorate redis status {}` and `quorate shards show {}`", self.name, self.shard);
+            Err(failure.with_hint(hint).into())
+        })
+    }
+
+    async fn replicas(&self, client: &Client) -> anyhow::Result<Vec<(NodeName, ReplicaStatus)>> {
+        let shard = client
+            .get_shard(&self.shard)
+            .await?
+            .ok_or_else(|| self.unknown())?;
+        Ok(shard
+            .replicas
+            .into_iter()
+            .map(|it| (it.node, it.status))
+            .collect())
+    }
+}
+
+fn is_member(status: ReplicaStatus) -> bool {
+    matches!(status, ReplicaStatus::Leads | ReplicaStatus::Ready)
+}
+
+/// How many replicas must confirm a write.
+fn acks_of(spec: &ShardSpec) -> u32 {
+    match spec.group.policy {
+        ElectionPolicy::Freshest {
+            answers_min: Some(answers),
+        } => spec.replicas.saturating_sub(answers),
+        _ => spec.replicas / 2,
+    }
+}
+
+fn sized(mut spec: ShardSpec, replicas: u32, acks: u32) -> anyhow::Result<ShardSpec> {
+    if replicas <= acks {
+        let message = format!(
+            "`WAIT {acks}` needs at least {} servers, not {replicas}",
+            acks + 1
+        );
+        return Err(Failure::usage(message).into());
+    }
+    spec.replicas = replicas;
+    spec.group.policy = ElectionPolicy::Freshest {
+        answers_min: Some(replicas - acks),
+    };
+    Ok(spec)
+}
+
+/// Refuses a node that has no database for the set.
+async fn check_agent(client: &Client, node: &NodeName) -> anyhow::Result<()> {
+    if client
+        .list_operations(None)
+        .await?
+        .agents
+        .iter()
+        .any(|it| it.node == *node)
+    {
+        return Ok(());
+    }
+    let failure = Failure::new(Code::NotFound, format!("no agent runs for node `{node}`"));
+    Err(failure
+        .with_hint("start it first; `quorate op agents` lists the agents, as NODE.SET")
+        .into())
+}
+
+impl RedisArgs {
+    pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        match &self.command {
+            Command::Create(args) => create(context, args).await,
+            Command::Status(args) => args.run(context).await,
+            Command::Switch(args) => switch(context, args).await,
+            Command::Add(args) => add(context, args).await,
+            Command::Remove(args) => remove(context, args).await,
+            Command::Pause(args) => pause(context, args, true).await,
+            Command::Resume(args) => pause(context, args, false).await,
+            Command::Import(args) => args.run(),
+        }
+    }
+}
+
+/// The spec of a new set.
+pub(crate) fn new_spec(primary: &NodeName, replicas: u32, acks: u32) -> anyhow::Result<ShardSpec> {
+    let group = GroupSpec {
+        prefer: vec![(FIRST_PRIMARY_LABEL.into(), primary.to_string())],
+        handover_deadline_ms: HANDOVER_DEADLINE_MS,
+        // A switch closes all clients, so even load is not worth one.
+        spread: false,
+        ..GroupSpec::default()
+    };
+    sized(
+        ShardSpec {
+            group,
+            ..ShardSpec::default()
+        },
+        replicas,
+        acks,
+    )
+}
+
+async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
+    let (set, client) = (Set::new(&args.set.set)?, context.client()?);
+    let primary = set.node(&args.primary)?;
+    let spec = new_spec(&primary, args.replicas, args.wait_replicas)?;
+    check_agent(&client, &primary).await?;
+    let what = format!(
+        "create `{}` with the data of {primary}, which replaces that of all others",
+        set.name
+    );
+    if args.set.careful.dry_run {
+        return context.say(&format!("would {what}"));
+    }
+    context
+        .confirm(args.set.careful, &format!("Do you want to {what}?"))
+        .await?;
+    let done = client.create_shards(&set.name, 1, spec).await?;
+    let is_whole = |all: &[(NodeName, ReplicaStatus)]| {
+        all.iter().filter(|(_, it)| is_member(*it)).count() >= args.replicas as usize
+            && all.iter().any(|(_, it)| *it == ReplicaStatus::Leads)
+    };
+    set.wait(context, "not all replicas have joined", is_whole)
+        .await?;
+    context.done(&done, &format!("`{0}` is under Quorate; `quorate redis status {0}` shows when its replicas are in sync", set.name))
+}
+
+async fn switch(context: &Context, args: &SwitchArgs) -> anyhow::Result<u8> {
+    let set = Set::new(&args.set.set)?;
+    check_not_paused(&set, &context.client()?).await?;
+    let to = args
+        .to
+        .as_ref()
+        .map(|it| set.node(it))
+        .transpose()?
+        .map(String::from);
+    TransferArgs::handover(set.shard.into(), to, args.set.careful)
+        .run(context)
+        .await
+}
+
+async fn check_not_paused(set: &Set, client: &Client) -> anyhow::Result<()> {
+    if setting(&set.group(client).await?.group.spec, PAUSED_LABEL).is_none() {
+        return Ok(());
+    }
+    let failure = Failure::new(Code::Failed, format!("`{}` is paused", set.name));
+    Err(failure
+        .with_hint(format!("`quorate redis resume {}` ends that", set.name))
+        .into())
+}
+
+/// Adds or removes a node. Each part is idempotent, so the command may be repeated.
+async fn resize(
+    context: &Context,
+    args: &NodeArgs,
+    is_added: bool,
+) -> anyhow::Result<Option<(Set, NodeName)>> {
+    let (set, client) = (Set::new(&args.set.set)?, context.client()?);
+    let (node, spec) = (set.node(&args.node)?, set.spec(&client).await?);
+    check_not_paused(&set, &client).await?;
+    let replicas = set.replicas(&client).await?;
+    if is_added {
+        check_agent(&client, &node).await?;
+    } else if replicas.iter().all(|(it, _)| *it != node) {
+        let message = format!("`{}` has no replica on `{node}`", set.name);
+        return Err(Failure::new(Code::NotFound, message).into());
+    }
+    let others = replicas
+        .iter()
+        .filter(|(it, status)| *it != node && *status != ReplicaStatus::Leaving);
+    let count = others.count() as u32 + u32::from(is_added);
+    let next = sized(spec.clone(), count, acks_of(&spec))?;
+    let what = format!(
+        "give `{}` {count} servers, {} {node}",
+        set.name,
+        if is_added { "with" } else { "without" }
+    );
+    if args.set.careful.dry_run {
+        return context.say(&format!("would {what}")).map(|_| None);
+    }
+    context
+        .confirm(args.set.careful, &format!("Do you want to {what}?"))
+        .await?;
+    let hosts = client.list_shards(None).await?.hosts;
+    // Draining comes first, or the servers would choose which replica goes.
+    if hosts
+        .iter()
+        .any(|it| it.node == node && it.is_drained == is_added)
+    {
+        let node = node.clone();
+        client
+            .steer_shards(if is_added {
+                ShardOrder::Fill { node }
+            } else {
+                ShardOrder::Drain { node }
+            })
+            .await?;
+    }
+    if next != spec {
+        client
+            .steer_shards(ShardOrder::Change {
+                set: set.name.clone(),
+                spec: next,
+            })
+            .await?;
+    }
+    Ok(Some((set, node)))
+}
+
+#[derive(serde::Serialize)]
+struct Resized<'a> {
+    node: &'a NodeName,
+    is_member: bool,
+}
+
+async fn add(context: &Context, args: &NodeArgs) -> anyhow::Result<u8> {
+    let Some((set, node)) = resize(context, args, true).await? else {
+        return Ok(0);
+    };
+    let has_joined = |all: &[(NodeName, ReplicaStatus)]| {
+        all.iter()
+            .any(|(it, status)| *it == node && is_member(*status))
+    };
+    set.wait(context, "it has not joined", has_joined).await?;
+    let said = format!(
+        "{node} is a member; `quorate redis status {}` shows when it is in sync",
+        set.name
+    );
+    context.done(
+        &Resized {
+            node: &node,
+            is_member: true,
+        },
+        &said,
+    )
+}
+
+async fn remove(context: &Context, args: &NodeArgs) -> anyhow::Result<u8> {
+    let Some((set, node)) = resize(context, args, false).await? else {
+        return Ok(0);
+    };
+    let has_left = |all: &[(NodeName, ReplicaStatus)]| all.iter().all(|(it, _)| *it != node);
+    set.wait(
+        context,
+        "it has not left; if its agent is down, stop its Redis",
+        has_left,
+    )
+    .await?;
+    let said = format!(
+        "{node} has left `{}`; stop its agent and its Redis",
+        set.name
+    );
+    context.done(
+        &Resized {
+            node: &node,
+            is_member: false,
+        },
+        &said,
+    )
+}
+
+async fn pause(context: &Context, args: &SetArgs, is_paused: bool) -> anyhow::Result<u8> {
+    let (set, client) = (Set::new(&args.set)?, context.client()?);
+    let group = set.group(&client).await?.group;
+    let what = if is_paused { "pause" } else { "resume" };
+    if args.careful.dry_run {
+        return context.say(&format!("would {what} `{}`", set.name));
+    }
+    let mut spec = group.spec;
+    spec.prefer.retain(|(name, _)| name != PAUSED_LABEL);
+    spec.prefer
+        .extend(is_paused.then(|| (PAUSED_LABEL.into(), "true".into())));
+    let done = client
+        .update_group(&set.shard, spec, Some(group.spec_revision))
+        .await?;
+    context.done(
+        &done,
+        &format!("the agents of `{}` {what} within a second", set.name),
+    )
+}

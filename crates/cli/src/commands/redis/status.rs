@@ -1,0 +1,223 @@
+//! `quorate redis status`: what the servers and each agent know of a set.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_agent::database::{PAUSED_LABEL, ask, open_port, setting};
+use quorate_agent::resp::{Login, TlsFiles};
+use quorate_client::api::GroupDetail;
+use quorate_client::{DataPosition, NodeName, ReplicaStatus};
+use quorate_failover::{Question, Role, Status};
+use serde::Serialize;
+
+use super::{Set, acks_of};
+use crate::context::Context;
+use crate::output::{self, Format, Table, or_dash};
+
+const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct StatusArgs {
+    /// The set's name, as in the agents' files.
+    set: String,
+    /// The user of the agents' Sentinel ports.
+    #[arg(long, value_name = "NAME")]
+    sentinel_user: Option<String>,
+    /// Their password. Prefer QUORATE_SENTINEL_PASSWORD: others can see command lines.
+    #[arg(long, value_name = "TEXT")]
+    sentinel_password: Option<String>,
+    /// The authority that signs their certificates, if they use TLS.
+    #[arg(long, value_name = "FILE")]
+    sentinel_ca: Option<PathBuf>,
+    /// A certificate to show to them.
+    #[arg(long, value_name = "FILE", requires_all = ["sentinel_ca", "sentinel_key"])]
+    sentinel_cert: Option<PathBuf>,
+    /// Its key.
+    #[arg(long, value_name = "FILE", requires = "sentinel_cert")]
+    sentinel_key: Option<PathBuf>,
+}
+
+#[derive(Serialize)]
+struct Row {
+    node: NodeName,
+    address: Option<String>,
+    role: &'static str,
+    position: Option<DataPosition>,
+    lag_bytes: Option<u64>,
+    has_fence: Option<bool>,
+    problem: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Report {
+    replicas: Vec<Row>,
+    /// No failover loses a write that so many replicas have confirmed.
+    wait_replicas: u32,
+    is_paused: bool,
+    warnings: Vec<String>,
+}
+
+fn row(node: NodeName, answer: Result<Status, String>, end: Option<DataPosition>) -> Row {
+    let status = answer.as_ref().ok();
+    let role = match status.map(|it| (&it.role, &it.serving)) {
+        Some((_, Some(_))) => "primary",
+        Some((
+            Some(Role::Following {
+                is_linked: true, ..
+            }),
+            _,
+        )) => "replica",
+        Some((Some(Role::Following { .. }), _)) => "syncing",
+        Some((Some(Role::Parked), _)) => "parked",
+        Some((None, _)) => "down",
+        Some((Some(_), _)) | None => "unknown",
+    };
+    let position = status.and_then(|it| it.position);
+    let both = position.zip(end).filter(|(at, end)| at.token == end.token);
+    Row {
+        node,
+        address: status.and_then(|it| it.address.clone()),
+        role,
+        position,
+        lag_bytes: both.map(|(at, end)| end.offset.saturating_sub(at.offset)),
+        has_fence: status.map(|it| it.has_fence),
+        problem: answer.map_or_else(Some, |it| it.problem),
+    }
+}
+
+fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let followers = rows
+        .iter()
+        .filter(|it| it.role != "primary" && it.role != "parked")
+        .count();
+    match primary {
+        None => warnings.push(format!(
+            "no primary has answered; see `quorate why {}`, and after a cold start `quorate accept-loss {}`",
+            set.shard, set.name
+        )),
+        Some(primary) if primary.attached as usize > followers => warnings.push(
+            "the primary has replicas outside the set; a write that only they confirm to `WAIT` can be lost".into(),
+        ),
+        Some(_) => {}
+    }
+    if rows.len() < wanted as usize {
+        warnings.push(format!(
+            "only {} of {wanted} nodes have come; see their agents' logs",
+            rows.len()
+        ));
+    }
+    warnings
+}
+
+impl StatusArgs {
+    fn login(&self) -> Login {
+        let (cert, key) = (self.sentinel_cert.clone(), self.sentinel_key.clone());
+        Login {
+            user: self.sentinel_user.clone(),
+            password: self.sentinel_password.clone(),
+            tls: self
+                .sentinel_ca
+                .clone()
+                .map(|ca| TlsFiles { ca, cert, key }),
+        }
+    }
+
+    async fn ask(
+        &self,
+        set: &Set,
+        group: &GroupDetail,
+        (node, status): &(NodeName, ReplicaStatus),
+    ) -> Result<Status, String> {
+        let contender = group.contenders.iter().find(|it| it.node == *node);
+        let Some(url) = contender.and_then(|it| it.spec.configuration.endpoints.get(1)) else {
+            return Err(match status {
+                ReplicaStatus::Away => {
+                    "its database or its agent is down; see `quorate op agents --all`"
+                }
+                _ => "it does not take part; see `quorate op agents --all`",
+            }
+            .into());
+        };
+        let asked = async {
+            ask(
+                &mut open_port(url, &self.login()).await?,
+                &set.name,
+                Question::default(),
+            )
+            .await
+        };
+        let answer = tokio::time::timeout(ASK_TIMEOUT, asked).await;
+        let answer = answer.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
+        answer.map_err(|error| format!("ask {url}: {error}"))
+    }
+
+    pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        let (set, client) = (Set::new(&self.set)?, context.client()?);
+        let (group, spec) = (set.group(&client).await?, set.spec(&client).await?);
+        let mut nodes = set.replicas(&client).await?;
+        nodes.sort_by(|a, b| a.0.cmp(&b.0));
+        let answers = join_all(nodes.iter().map(|it| self.ask(&set, &group, it))).await;
+        let primary = answers
+            .iter()
+            .flatten()
+            .find(|it| it.serving.is_some())
+            .cloned();
+        let end = primary.as_ref().and_then(|it| it.position);
+        let replicas: Vec<_> = nodes
+            .into_iter()
+            .zip(answers)
+            .map(|((node, _), it)| row(node, it, end))
+            .collect();
+        let report = Report {
+            warnings: warnings(&set, &replicas, primary.as_ref(), spec.replicas),
+            replicas,
+            wait_replicas: acks_of(&spec),
+            is_paused: setting(&group.group.spec, PAUSED_LABEL).is_some(),
+        };
+        match context.format() {
+            Format::Json => output::json(&report)?,
+            Format::Table => print(&set, &report)?,
+        }
+        let is_well =
+            report.warnings.is_empty() && report.replicas.iter().all(|it| it.problem.is_none());
+        Ok(u8::from(!is_well))
+    }
+}
+
+fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
+    let mut table = Table::new(&["NODE", "ADDRESS", "ROLE", "LAG (BYTES)", "FENCE", "PROBLEM"]);
+    for it in &report.replicas {
+        let fence = it.has_fence.map(|it| if it { "yes" } else { "no" });
+        table.row([
+            it.node.to_string(),
+            or_dash(it.address.as_ref()),
+            it.role.into(),
+            or_dash(it.lag_bytes),
+            or_dash(fence),
+            or_dash(it.problem.as_ref()),
+        ]);
+    }
+    output::table(&table)?;
+    output::line(format!(
+        "\nno failover loses a write that `WAIT {}` has confirmed",
+        report.wait_replicas
+    ))?;
+    if report.is_paused {
+        output::line(format!(
+            "paused: a primary that fails is not replaced; `quorate redis resume {}` ends that",
+            set.name
+        ))?;
+    }
+    if report.replicas.iter().any(|it| it.has_fence == Some(false)) {
+        output::line(
+            "without the fence, a primary goes on taking writes beside its successor while its agent is dead or frozen, and for a moment \
+             after it was frozen itself; they are lost. If it restarts without `replicaof 127.0.0.1 0`, its replicas may copy its empty data",
+        )?;
+    }
+    report
+        .warnings
+        .iter()
+        .try_for_each(|it| output::line(format!("warning: {it}")))
+}

@@ -1,0 +1,223 @@
+//! `quorate demo redis`: real Redis servers under Sentinel and under Quorate, judged from outside.
+
+mod events;
+mod lab;
+mod network;
+mod soak;
+mod witness;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::Context as _;
+use clap::ValueEnum as _;
+use futures_util::future::try_join_all;
+use serde::Serialize;
+
+use crate::exit::{Code, Failure};
+use crate::output::{self, Table};
+use crate::signals::StopSignals;
+use events::Event;
+use lab::{Manager, Programs};
+use witness::Findings;
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct RedisArgs {
+    /// The events to run; all by default.
+    #[arg(long, value_delimiter = ',', value_name = "EVENT")]
+    events: Vec<Event>,
+    /// Leave Sentinel out.
+    #[arg(long)]
+    without_sentinel: bool,
+    /// Instead, run this many random faults of databases, agents, servers and links.
+    #[arg(long, value_name = "N", conflicts_with_all = ["events", "switches"])]
+    faults: Option<u32>,
+    /// Instead, run this many planned switches.
+    #[arg(long, value_name = "N", conflicts_with = "events")]
+    switches: Option<u32>,
+    /// Chooses the faults; random by default.
+    #[arg(long, value_name = "N", requires = "faults")]
+    seed: Option<u64>,
+    /// The program of Redis or Valkey.
+    #[arg(long, value_name = "FILE", default_value = "redis-server")]
+    redis_server: PathBuf,
+    /// The fence, if it is neither beside this program nor installed.
+    #[arg(long, value_name = "FILE")]
+    module: Option<PathBuf>,
+    /// Print JSON at the end; progress goes to standard error.
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Serialize)]
+struct Run {
+    event: String,
+    manager: Manager,
+    #[serde(flatten)]
+    findings: Findings,
+}
+
+fn find_module() -> Option<PathBuf> {
+    let program = std::env::current_exe().ok()?;
+    // Cargo leaves the library of a dependency in `deps`.
+    let directories = [
+        &program.with_file_name("deps"),
+        program.parent()?,
+        Path::new("/usr/lib/quorate"),
+    ];
+    let mut paths = directories
+        .into_iter()
+        .map(|it| it.join(quorate_fence::FILE_NAME));
+    paths.find(|it| it.is_file())
+}
+
+impl RedisArgs {
+    fn programs(&self) -> anyhow::Result<Programs> {
+        let version = Command::new(&self.redis_server).arg("--version").output().map_err(|error| {
+            Failure::usage(format!("run `{}`: {error}", self.redis_server.display()))
+                .with_hint("install Redis 7 or later, as by `sudo apt install redis-server`, or name it or Valkey by --redis-server")
+        })?;
+        let version = String::from_utf8_lossy(&version.stdout);
+        eprintln!("{}", version.split(" sha=").next().unwrap_or_default());
+        let module = self
+            .module
+            .clone()
+            .or_else(find_module)
+            .and_then(|it| it.canonicalize().ok());
+        let module = module.ok_or_else(|| {
+            Failure::usage(format!("cannot find `{}`", quorate_fence::FILE_NAME)).with_hint(
+                "build it by `cargo build --release -p quorate-fence`, and name it by --module",
+            )
+        })?;
+        Ok(Programs {
+            redis: self.redis_server.clone(),
+            module,
+        })
+    }
+
+    pub(crate) async fn run(&self) -> anyhow::Result<u8> {
+        let programs = self.programs()?;
+        let directory = tempfile::Builder::new().prefix("quorate-demo-").tempdir();
+        let directory = directory.context("make a temporary directory")?;
+        let mut signals = StopSignals::listen()?;
+        // A signal drops the labs, which kills all processes.
+        let outcome = tokio::select! {
+            outcome = self.play(&programs, directory.path()) => outcome,
+            code = signals.next() => return Ok(code),
+        };
+        outcome
+            .and_then(|runs| self.report(&runs))
+            .map_err(|error| {
+                let hint = format!("the processes' logs are in {}", directory.keep().display());
+                Failure::new(Code::Failed, format!("{error:#}"))
+                    .with_hint(hint)
+                    .into()
+            })
+    }
+
+    async fn play(&self, programs: &Programs, directory: &Path) -> anyhow::Result<Vec<Run>> {
+        let only = |event, findings| {
+            vec![Run {
+                event,
+                manager: Manager::Quorate,
+                findings,
+            }]
+        };
+        if let Some(count) = self.faults {
+            let seed = self
+                .seed
+                .unwrap_or_else(|| quorate_client::boot_time().0 % 1_000_000);
+            let findings = soak::faults(programs, directory, count, seed).await?;
+            return Ok(only(format!("{count} faults of seed {seed}"), findings));
+        }
+        if let Some(count) = self.switches {
+            return Ok(only(
+                format!("{count} switches"),
+                soak::switches(programs, directory, count).await?,
+            ));
+        }
+        let events = if self.events.is_empty() {
+            Event::value_variants()
+        } else {
+            &self.events
+        };
+        let managers = [Manager::Sentinel, Manager::SafestSentinel, Manager::Quorate];
+        let managers = &managers[if self.without_sentinel { 2 } else { 0 }..];
+        let mut runs = Vec::new();
+        for (at, event) in events.iter().enumerate() {
+            eprintln!("{} ...", event.title());
+            let play = |&manager| async move {
+                let directory = directory.join(format!("{at}-{manager:?}"));
+                let findings = event.play(programs, &directory, manager).await;
+                let findings =
+                    findings.with_context(|| format!("{}, under {manager:?}", event.title()))?;
+                anyhow::Ok(Run {
+                    event: event.title().into(),
+                    manager,
+                    findings,
+                })
+            };
+            runs.extend(try_join_all(managers.iter().map(play)).await?);
+        }
+        Ok(runs)
+    }
+
+    fn report(&self, runs: &[Run]) -> anyhow::Result<u8> {
+        if self.json {
+            output::json(&runs)?;
+        } else {
+            print(runs)?;
+        }
+        let is_wrong =
+            |it: &&Run| it.findings.lost_confirmed > 0 || it.findings.two_primaries_s > 0.0;
+        match runs
+            .iter()
+            .filter(|it| it.manager == Manager::Quorate)
+            .find(is_wrong)
+        {
+            Some(run) => anyhow::bail!(
+                "{}: Quorate lost a confirmed write, or had two primaries",
+                run.event
+            ),
+            None => Ok(0),
+        }
+    }
+}
+
+fn print(runs: &[Run]) -> anyhow::Result<()> {
+    let mut table = Table::new(&[
+        "EVENT",
+        "UNDER",
+        "NO WRITES",
+        "WRITES",
+        "REFUSED",
+        "LOST",
+        "AFTER WAIT 1",
+        "TWO PRIMARIES",
+    ]);
+    for (at, run) in runs.iter().enumerate() {
+        let (it, is_repeated) = (&run.findings, at > 0 && runs[at - 1].event == run.event);
+        table.row([
+            if is_repeated {
+                String::new()
+            } else {
+                run.event.clone()
+            },
+            run.manager.title().into(),
+            format!("{:.2} s", it.gap_s),
+            it.writes.to_string(),
+            it.refused.to_string(),
+            it.lost.to_string(),
+            it.lost_confirmed.to_string(),
+            format!("{:.1} s", it.two_primaries_s),
+        ]);
+    }
+    output::table(&table)?;
+    for it in runs.iter().filter_map(|it| it.findings.switches.as_ref()) {
+        output::line(format!(
+            "\nwithout writes: median {:.3} s, p99 {:.3} s; {} full syncs",
+            it.gap_median_s, it.gap_p99_s, it.full_syncs
+        ))?;
+    }
+    Ok(())
+}

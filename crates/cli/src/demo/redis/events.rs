@@ -1,0 +1,103 @@
+//! The events of the comparison.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+use tokio::time::sleep;
+
+use super::lab::{Lab, Manager, NODES, Part, Programs};
+use super::witness::{Findings, Witness};
+
+/// So many accepted writes show that the writer is served.
+const WRITES: usize = 50;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Event {
+    Killed,
+    Frozen,
+    HostLost,
+    CutOff,
+    Switch,
+    RestartedEmpty,
+    ServersDown,
+}
+
+pub(super) async fn until_served(
+    lab: &mut Lab,
+    witness: &Witness,
+    writes: usize,
+) -> anyhow::Result<()> {
+    let since = Instant::now();
+    lab.until("writes", async |_: &Lab| {
+        (witness.writes_since(since) >= writes).then_some(())
+    })
+    .await
+}
+
+impl Event {
+    pub(super) fn title(self) -> &'static str {
+        match self {
+            Self::Killed => "primary's process killed",
+            Self::Frozen => "primary frozen for 6 s",
+            Self::HostLost => "primary's host lost",
+            Self::CutOff => "primary cut off with a client for 15 s",
+            Self::Switch => "planned switch",
+            Self::RestartedEmpty => "primary restarts empty",
+            Self::ServersDown => "all servers or Sentinels down for 60 s",
+        }
+    }
+
+    pub(super) async fn play(
+        self,
+        programs: &Programs,
+        directory: &Path,
+        manager: Manager,
+    ) -> anyhow::Result<Findings> {
+        let mut lab = Lab::start(programs, directory, manager).await?;
+        let (old, mut witness) = (lab.settle().await?, Witness::start(&lab.nodes));
+        until_served(&mut lab, &witness, WRITES).await?;
+        let since = Instant::now();
+        let lasts_s = match self {
+            Self::Killed => {
+                lab.kill(old, Part::Redis);
+                None
+            }
+            Self::HostLost => {
+                lab.isolate(old);
+                lab.kill(old, Part::Manager);
+                lab.kill(old, Part::Redis);
+                None
+            }
+            Self::Frozen => {
+                lab.signal(old, Part::Redis, Signal::STOP);
+                Some(6)
+            }
+            Self::CutOff => {
+                lab.isolate(old);
+                witness.write_beside(lab.nodes[old]);
+                Some(15)
+            }
+            Self::Switch => {
+                lab.switch_from(old).await?;
+                None
+            }
+            Self::RestartedEmpty => {
+                lab.kill(old, Part::Redis);
+                Some(0)
+            }
+            Self::ServersDown => {
+                (0..NODES).try_for_each(|at| lab.kill_server(at))?;
+                Some(60)
+            }
+        };
+        if let Some(seconds) = lasts_s {
+            sleep(Duration::from_secs(seconds)).await;
+            lab.repair()?;
+            lab.settle().await?;
+        }
+        until_served(&mut lab, &witness, WRITES).await?;
+        let primary = lab.until("one primary", Lab::primary_in_sync).await?;
+        witness.finish(since, lab.nodes[primary]).await
+    }
+}

@@ -1,0 +1,150 @@
+//! Links that can be cut without root: each port is reached through a relay, which finds out from
+//! `/proc` whose connection it has.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OnceCell, watch};
+use tokio::task::JoinSet;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Host {
+    Node(usize),
+    Servers,
+    /// The writer, and all else in this process.
+    Outside,
+}
+
+#[derive(Default)]
+struct Links {
+    hosts: Mutex<BTreeMap<u32, Host>>,
+    cut: watch::Sender<BTreeSet<(Host, Host)>>,
+}
+
+#[derive(Default)]
+pub(super) struct Network {
+    links: Arc<Links>,
+    relays: JoinSet<()>,
+}
+
+impl Links {
+    /// The host of the process that has connected from one port to another.
+    fn owner(&self, from: u16, to: u16) -> Option<Host> {
+        let ends = format!(":{from:04X} 0100007F:{to:04X} ");
+        let table = std::fs::read_to_string("/proc/net/tcp").ok()?;
+        let inode = table
+            .lines()
+            .find(|it| it.contains(&ends))?
+            .split_whitespace()
+            .nth(9)?;
+        let socket = std::path::PathBuf::from(format!("socket:[{inode}]"));
+        let hosts = self.hosts.lock().expect("nothing panics under it").clone();
+        hosts.into_iter().find_map(|(pid, host)| {
+            let mut files = std::fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
+            files
+                .any(|it| std::fs::read_link(it.path()).is_ok_and(|it| it == socket))
+                .then_some(host)
+        })
+    }
+}
+
+/// One connection through a relay.
+struct Link {
+    links: Arc<Links>,
+    ports: (u16, u16),
+    /// Looked up at the first cut, since that is slow.
+    from: OnceCell<Host>,
+    to: Host,
+}
+
+impl Link {
+    /// A cut holds data back, as TCP does until its retransmissions get through.
+    async fn until_whole(&self) {
+        let mut cut = self.links.cut.subscribe();
+        if cut.borrow().is_empty() {
+            return;
+        }
+        let (links, (from, to)) = (Arc::clone(&self.links), self.ports);
+        let find = async || {
+            tokio::task::spawn_blocking(move || links.owner(from, to))
+                .await
+                .ok()
+                .flatten()
+                .unwrap_or(Host::Outside)
+        };
+        let ends = (*self.from.get_or_init(find).await, self.to);
+        drop(cut.wait_for(|it| !it.contains(&ends)).await);
+    }
+
+    async fn copy(&self, mut from: ReadHalf<'_>, mut to: WriteHalf<'_>) {
+        let mut buffer = vec![0; 16 * 1024];
+        loop {
+            let length = from.read(&mut buffer).await.unwrap_or(0);
+            self.until_whole().await;
+            if length == 0 || to.write_all(&buffer[..length]).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn relay(self, mut client: TcpStream, port: u16) -> std::io::Result<()> {
+        self.until_whole().await;
+        let mut server = TcpStream::connect(("127.0.0.1", port)).await?;
+        client.set_nodelay(true)?;
+        server.set_nodelay(true)?;
+        let ((client_in, client_out), (server_in, server_out)) = (client.split(), server.split());
+        tokio::select! {
+            () = self.copy(client_in, server_out) => Ok(()),
+            () = self.copy(server_in, client_out) => Ok(()),
+        }
+    }
+}
+
+impl Network {
+    pub(super) fn place(&self, pid: u32, host: Host) {
+        self.links
+            .hosts
+            .lock()
+            .expect("nothing panics under it")
+            .insert(pid, host);
+    }
+
+    pub(super) fn forget(&self, pid: u32) {
+        self.links
+            .hosts
+            .lock()
+            .expect("nothing panics under it")
+            .remove(&pid);
+    }
+
+    /// Returns the port at which other hosts reach a host's port.
+    pub(super) async fn expose(&mut self, to: Host, port: u16) -> std::io::Result<u16> {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let (links, own) = (Arc::clone(&self.links), listener.local_addr()?.port());
+        self.relays.spawn(async move {
+            let mut connections = JoinSet::new();
+            while let Ok((client, address)) = listener.accept().await {
+                let link = Link {
+                    links: Arc::clone(&links),
+                    ports: (address.port(), own),
+                    from: OnceCell::new(),
+                    to,
+                };
+                connections.spawn(link.relay(client, port));
+                while connections.try_join_next().is_some() {}
+            }
+        });
+        Ok(own)
+    }
+
+    pub(super) fn cut(&self, a: Host, b: Host) {
+        self.links.cut.send_modify(|it| it.extend([(a, b), (b, a)]));
+    }
+
+    pub(super) fn heal(&self) {
+        self.links.cut.send_modify(BTreeSet::clear);
+    }
+}

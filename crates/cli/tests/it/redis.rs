@@ -1,0 +1,639 @@
+//! Real Redis servers under their agents.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::harness::{Cluster, Process, eventually, free_ports, quorate, run};
+use crate::tls::Authority;
+
+pub(crate) fn has_redis() -> bool {
+    let found = Command::new("redis-server").arg("--version").output();
+    found
+        .inspect_err(|_| eprintln!("SKIPPED: no redis-server"))
+        .is_ok()
+}
+
+fn module() -> String {
+    let program = PathBuf::from(env!("CARGO_BIN_EXE_quorate"));
+    let path = program
+        .with_file_name("deps")
+        .join(quorate_fence::FILE_NAME);
+    format!("loadmodule {path:?}\n")
+}
+
+pub(crate) struct Node {
+    pub(crate) home: PathBuf,
+    pub(crate) port: u16,
+    sentinel: u16,
+    pub(crate) redis: Option<Process>,
+    pub(crate) agent: Option<Process>,
+}
+
+pub(crate) struct Set {
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) cluster: Cluster,
+    /// For `redis-cli`.
+    flags: Vec<String>,
+}
+
+impl Set {
+    /// Nodes with the fence, none of them started.
+    pub(crate) fn prepare(count: usize) -> Self {
+        let cluster = Cluster::start();
+        let ports = free_ports(2 * count);
+        let node = |n: usize| Node {
+            home: cluster.directory().join(format!("n{n}")),
+            port: ports[2 * n],
+            sentinel: ports[2 * n + 1],
+            redis: None,
+            agent: None,
+        };
+        let (nodes, flags) = ((0..count).map(node).collect(), Vec::new());
+        let set = Self {
+            nodes,
+            cluster,
+            flags,
+        };
+        for n in 0..count {
+            std::fs::create_dir(&set.nodes[n].home).unwrap();
+            set.configure_redis(n, &module());
+            set.configure_agent(
+                n,
+                "",
+                &format!("redis.address = '127.0.0.1:{}'", set.nodes[n].port),
+            );
+        }
+        set
+    }
+
+    pub(crate) fn configure_redis(&self, n: usize, more: &str) {
+        let Node { home, port, .. } = &self.nodes[n];
+        let text = format!(
+            "bind 127.0.0.1\nport {port}\nsave ''\nrepl-diskless-sync-delay 0\nlogfile redis.log\n{more}"
+        );
+        std::fs::write(home.join("redis.conf"), text).unwrap();
+    }
+
+    pub(crate) fn configure_agent(&self, n: usize, sentinel: &str, database: &str) {
+        let Node {
+            home,
+            sentinel: port,
+            ..
+        } = &self.nodes[n];
+        let text = format!(
+            "node = 'n{n}'\n[sentinel]\nlisten = '127.0.0.1:{port}'\n{sentinel}\n[databases.db]\n{database}\n"
+        );
+        std::fs::write(home.join("agent.toml"), text).unwrap();
+    }
+
+    pub(crate) fn start_redis(&mut self, n: usize) {
+        let node = &mut self.nodes[n];
+        node.redis = None;
+        node.redis = Some(Process::spawn(
+            Command::new("redis-server")
+                .arg("redis.conf")
+                .current_dir(&node.home),
+        ));
+        eventually("Redis listens", || {
+            TcpStream::connect(("127.0.0.1", node.port)).ok()
+        });
+    }
+
+    fn spawn_agent(&mut self, n: usize) {
+        let (mut command, node) = (
+            self.cluster.quorate(&["agent", "--config", "agent.toml"]),
+            &mut self.nodes[n],
+        );
+        node.agent = Some(Process::spawn(
+            command
+                .current_dir(&node.home)
+                .env("STATE_DIRECTORY", &node.home),
+        ));
+    }
+
+    pub(crate) fn start_agent(&mut self, n: usize) {
+        self.spawn_agent(n);
+        let is_listed = || {
+            self.cluster
+                .run(&["op", "agents"])
+                .ok()
+                .contains(&format!("n{n}.db"))
+        };
+        eventually("the agent is listed", || is_listed().then_some(()));
+    }
+
+    /// Starts the first three nodes, and creates the set.
+    pub(crate) fn create(&mut self) {
+        for n in 0..3 {
+            self.start_redis(n);
+            self.start_agent(n);
+        }
+        self.run(&["create", "db", "--primary", "n0"]).ok();
+    }
+
+    fn started(count: usize) -> Self {
+        let mut set = Self::prepare(count);
+        set.create();
+        set.wait_well();
+        set.write(0, "first");
+        set
+    }
+
+    pub(crate) fn run(&self, words: &[&str]) -> crate::harness::Said {
+        run(self
+            .cluster
+            .quorate(&["redis", "--timeout", "30s"])
+            .args(words))
+    }
+
+    pub(crate) fn wait_well(&self) -> usize {
+        eventually("all is well", || {
+            (self.run(&["status", "db"]).code == 0).then_some(())
+        });
+        self.wait_primary(usize::MAX)
+    }
+
+    fn cli(&self, port: u16, words: &[&str]) -> String {
+        let mut command = Command::new("timeout");
+        command
+            .args(["5", "redis-cli", "-p", &port.to_string()])
+            .args(&self.flags);
+        String::from_utf8_lossy(&command.args(words).output().unwrap().stdout)
+            .trim()
+            .into()
+    }
+
+    pub(crate) fn redis(&self, n: usize, words: &[&str]) -> String {
+        self.cli(self.nodes[n].port, words)
+    }
+
+    /// Waits until the agents that run name one primary other than `old`.
+    pub(crate) fn wait_primary(&self, old: usize) -> usize {
+        eventually("a primary is named", || {
+            let running = self
+                .nodes
+                .iter()
+                .enumerate()
+                .filter(|(n, it)| *n != old && it.agent.is_some());
+            let mut named: Vec<_> = running
+                .map(|(_, it)| {
+                    self.cli(it.sentinel, &["sentinel", "get-master-addr-by-name", "db"])
+                })
+                .collect();
+            named.dedup();
+            let found = self
+                .nodes
+                .iter()
+                .position(|it| named == [format!("127.0.0.1\n{}", it.port)]);
+            found.filter(|n| *n != old && self.redis(*n, &["role"]).starts_with("master"))
+        })
+    }
+
+    /// Writes a key, and waits until all attached replicas have it.
+    pub(crate) fn write(&self, n: usize, key: &str) {
+        assert_eq!(self.redis(n, &["set", key, "1"]), "OK");
+        let others =
+            (0..self.nodes.len()).filter(|it| self.redis(*it, &["role"]).contains("connected"));
+        for other in others {
+            eventually("it is replicated", || {
+                (self.redis(other, &["get", key]) == "1").then_some(())
+            });
+        }
+    }
+}
+
+fn demo(flags: &[&str]) -> Vec<Value> {
+    let said = run(quorate().args(["demo", "redis", "--json"]).args(flags));
+    assert_eq!(said.code, 0, "{said:?}");
+    serde_json::from_str(&said.out).unwrap()
+}
+
+#[test]
+fn demo_sees_sentinel_lose_what_quorate_keeps() {
+    if has_redis() {
+        let runs = demo(&["--events", "restarted-empty,switch"]);
+        assert!(runs[0]["lost_confirmed"].as_u64() > Some(0), "{runs:?}");
+        assert!(runs[3]["two_primaries_s"].as_f64() > Some(0.0), "{runs:?}");
+        assert_eq!(
+            (&runs[5]["manager"], &runs[5]["lost"]),
+            (&"quorate".into(), &0.into())
+        );
+    }
+}
+
+#[test]
+fn demo_says_how_to_install_redis() {
+    let said = run(quorate().args(["demo", "redis", "--redis-server", "no-such-redis"]));
+    said.fails(2, "no-such-redis");
+    said.hints("apt install redis-server");
+}
+
+#[test]
+fn random_faults_lose_no_confirmed_write_and_switches_none() {
+    if has_redis() {
+        assert!(demo(&["--faults", "25"])[0]["writes"].as_u64() > Some(0));
+        let run = &demo(&["--switches", "10"])[0];
+        assert_eq!(
+            (&run["lost"], &run["switches"]["full_syncs"]),
+            (&0.into(), &0.into())
+        );
+    }
+}
+
+#[test]
+fn fence_refuses_all_that_waited_in_a_frozen_server() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    let requests = [
+        ("", "SET late 1\r\n"),
+        ("MULTI\r\nSET late 1\r\n", "EXEC\r\n"),
+        ("", "EVAL \"redis.call('set','late',1)\" 0\r\n"),
+        ("CLIENT PAUSE 1500 WRITE\r\n", "SET late 1\r\n"),
+    ];
+    let clients = requests.map(|(before, after)| {
+        let mut client =
+            BufReader::new(TcpStream::connect(("127.0.0.1", set.nodes[0].port)).unwrap());
+        client
+            .get_mut()
+            .write_all(format!("PING\r\n{before}").as_bytes())
+            .unwrap();
+        (0..=before.lines().count()).for_each(|_| drop(client.read_line(&mut String::new())));
+        (client, after)
+    });
+    set.nodes[0].agent = None;
+    set.nodes[0].redis.as_ref().unwrap().signal(Signal::STOP);
+    set.wait_primary(0);
+    let clients = clients.map(|(mut client, after)| {
+        client.get_mut().write_all(after.as_bytes()).unwrap();
+        client
+    });
+    set.nodes[0].redis.as_ref().unwrap().signal(Signal::CONT);
+    for mut client in clients {
+        let mut answer = String::new();
+        drop(client.read_line(&mut answer));
+        assert!(answer.is_empty() || answer.starts_with('-'), "{answer}");
+    }
+    eventually("it is parked", || {
+        set.redis(0, &["role"]).starts_with("slave").then_some(())
+    });
+    assert_eq!(set.redis(0, &["exists", "late"]), "0");
+    assert_eq!(
+        set.redis(0, &["config", "get", "min-replicas-to-write"]),
+        "min-replicas-to-write\n0"
+    );
+}
+
+#[test]
+fn primary_goes_on_by_promises_until_its_followers_agents_are_gone() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    let metrics = free_ports(1)[0];
+    set.configure_agent(
+        0,
+        &format!("metrics_listen = '127.0.0.1:{metrics}'"),
+        &format!("redis.address = '127.0.0.1:{}'", set.nodes[0].port),
+    );
+    set.create();
+    set.wait_well();
+    (0..3).for_each(|n| set.cluster.kill_server(n));
+    eventually("the lease has run out", || {
+        assert_eq!(set.redis(0, &["set", "k", "1"]), "OK");
+        let mut stream = TcpStream::connect(("127.0.0.1", metrics)).unwrap();
+        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+        let text = std::io::read_to_string(stream).unwrap();
+        text.contains("quorate_database_on_promises{set=\"db\"} 1")
+            .then_some(())
+    });
+    assert!(
+        set.cli(set.nodes[1].sentinel, &["sentinel", "ckquorum", "db"])
+            .starts_with("NOQUORUM")
+    );
+    assert_eq!(set.wait_primary(usize::MAX), 0);
+    (set.nodes[1].agent, set.nodes[2].agent) = (None, None);
+    eventually("writes stop", || {
+        set.redis(0, &["set", "k", "2"])
+            .starts_with("READONLY")
+            .then_some(())
+    });
+    set.spawn_agent(1);
+    eventually("writes go on", || {
+        (set.redis(0, &["set", "k", "3"]) == "OK").then_some(())
+    });
+}
+
+#[test]
+fn replicas_are_added_and_removed_and_a_stopped_agent_hands_over() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(4);
+    set.run(&["add", "db", "n3"]).fails(3, "no agent runs");
+    set.start_redis(3);
+    set.start_agent(3);
+    for _ in 0..2 {
+        set.run(&["add", "db", "n3"]).ok();
+    }
+    set.wait_well();
+    set.run(&["remove", "db", "n0"]).ok();
+    let primary = set.wait_primary(0);
+    assert!(set.redis(0, &["role"]).starts_with("slave\n127.0.0.1\n0"));
+    (set.nodes[0].agent, set.nodes[0].redis) = (None, None);
+    set.wait_well();
+    assert!(set.run(&["status", "db"]).ok().contains("`WAIT 1`"));
+    let mut agent = set.nodes[primary].agent.take().unwrap();
+    agent.signal(Signal::TERM);
+    agent.wait();
+    let next = set.wait_primary(primary);
+    assert!(
+        set.redis(primary, &["role"])
+            .contains(&set.nodes[next].port.to_string())
+    );
+    assert_eq!(set.redis(3, &["get", "first"]), "1");
+}
+
+#[test]
+fn rolling_restart_keeps_data_that_is_only_in_memory() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    for n in 0..3 {
+        let port = set.nodes[n].port;
+        let restart = format!(
+            "redis-cli -p {port} shutdown nosave; rm -f dump.rdb; until [ -e up ]; do sleep 0.05; done"
+        );
+        set.configure_agent(n, "", &format!("redis.address = '127.0.0.1:{port}'\ncommands.restart.run = ['sh', '-c', '{restart}']"));
+    }
+    set.create();
+    set.write(set.wait_well(), "first");
+    set.cluster
+        .run(&[
+            "op",
+            "run",
+            "rolling",
+            "restart",
+            "--on",
+            "service=db",
+            "--leaders-last",
+        ])
+        .ok();
+    let mut order = Vec::new();
+    for _ in 0..3 {
+        let has_ended = |it: &mut Node| it.redis.as_mut().unwrap().0.try_wait().unwrap().is_some();
+        let n = eventually("a server stops", || {
+            set.nodes.iter_mut().position(has_ended)
+        });
+        assert_eq!(set.redis(set.wait_primary(n), &["get", "first"]), "1");
+        set.start_redis(n);
+        std::fs::write(set.nodes[n].home.join("up"), "").unwrap();
+        order.push(n);
+    }
+    set.cluster.run(&["op", "watch", "1"]).ok();
+    assert_eq!(order[2], 0);
+    (0..3).for_each(|n| assert_eq!(set.redis(n, &["get", "first"]), "1"));
+}
+
+#[test]
+fn cold_start_waits_for_an_operator_and_takes_the_newest_file() {
+    for more in ["", "appendonly yes\nappendfsync always\n"]
+        .into_iter()
+        .filter(|_| has_redis())
+    {
+        let mut set = Set::prepare(3);
+        (0..3).for_each(|n| set.configure_redis(n, &(module() + more)));
+        set.create();
+        set.wait_well();
+        set.run(&["switch", "db", "--to", "n1"]).ok();
+        set.write(set.wait_well(), "first");
+        for n in [0, 2, 1] {
+            assert_eq!(
+                set.redis(1, &["incr", "count"]),
+                (1 + [0, 2, 1][n]).to_string()
+            );
+            assert_eq!(set.redis(n, &["save"]), "OK");
+            (set.nodes[n].agent, set.nodes[n].redis) = (None, None);
+        }
+        for n in 0..3 {
+            set.start_redis(n);
+            set.start_agent(n);
+        }
+        let preview = || set.cluster.run(&["accept-loss", "db"]);
+        eventually("all have answered", || {
+            let why = set.cluster.run(&["why", "db/0000"]).ok();
+            (why.matches("it answered the poll").count() == 3).then_some(())
+        });
+        assert!(preview().out.contains("n1.db"), "{:?}", preview());
+        set.run(&["status", "db"]).out.find("accept-loss").unwrap();
+        set.cluster.run(&["accept-loss", "db", "--yes"]).ok();
+        assert_eq!(set.wait_well(), 1);
+        (0..3).for_each(|n| assert_eq!(set.redis(n, &["get", "count"]), "3"));
+    }
+}
+
+#[test]
+fn priority_decides_and_a_pause_holds_it_back() {
+    if !has_redis() {
+        return;
+    }
+    let set = Set::started(3);
+    set.run(&["pause", "db"]).ok();
+    let check = |n: usize| set.cli(set.nodes[n].sentinel, &["sentinel", "ckquorum", "db"]);
+    eventually("it is paused", || {
+        (0..3).all(|n| check(n).contains("paused")).then_some(())
+    });
+    set.run(&["switch", "db"]).fails(1, "is paused");
+    let primary = set.nodes[0].redis.as_ref().unwrap();
+    primary.signal(Signal::STOP);
+    eventually("it counts as down", || {
+        set.run(&["status", "db"])
+            .out
+            .contains("does not answer")
+            .then_some(())
+    });
+    primary.signal(Signal::CONT);
+    assert_eq!(set.wait_well(), 0);
+    set.redis(2, &["config", "set", "replica-priority", "10"]);
+    set.run(&["resume", "db"]).ok();
+    assert_eq!(set.wait_primary(0), 2);
+}
+
+#[test]
+fn running_set_is_taken_over_from_its_sentinels_files_without_the_fence() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    let ports: Vec<_> = set.nodes.iter().map(|it| it.port).collect();
+    set.flags = ["--no-auth-warning", "-a", "a \"b\""]
+        .map(String::from)
+        .into();
+    for n in 0..3 {
+        let follows = if n == 1 {
+            String::new()
+        } else {
+            format!("replicaof 127.0.0.1 {}", ports[1])
+        };
+        set.configure_redis(
+            n,
+            &format!("requirepass 'a \"b\"'\nmasterauth 'a \"b\"'\n{follows}"),
+        );
+        set.start_redis(n);
+        let (home, sentinel) = (&set.nodes[n].home, set.nodes[n].sentinel);
+        let text = format!(
+            "\u{feff}port {sentinel}\r\nbind 127.0.0.1\r\n# it's a comment\r\nrequirepass 'a \"b\"'\r\nSENTINEL monitor db 127.0.0.1 {} 2\r\n\
+             sentinel auth-pass db \"a \\\"b\\\"\"\r\nsentinel down-after-milliseconds db 2000\r\nsentinel known-replica db 127.0.0.1 {}\r\n",
+            ports[1], ports[0]
+        );
+        std::fs::write(home.join("sentinel.conf"), text).unwrap();
+        let import = |more: &[&str]| {
+            run(quorate()
+                .args([
+                    "redis",
+                    "import",
+                    "sentinel.conf",
+                    "--node",
+                    &format!("n{n}"),
+                ])
+                .args(more)
+                .current_dir(home))
+        };
+        import(&[]).hints("--redis db=HOST:PORT");
+        std::fs::write(
+            home.join("agent.toml"),
+            import(&["--redis", &format!("db=127.0.0.1:{}", ports[n])]).ok(),
+        )
+        .unwrap();
+        set.start_agent(n);
+    }
+    assert_eq!(set.wait_primary(usize::MAX), 1);
+    set.write(1, "first");
+    let syncs = |set: &Set| {
+        set.redis(1, &["info", "stats"])
+            .lines()
+            .find(|it| it.starts_with("sync_full"))
+            .map(String::from)
+    };
+    let before = syncs(&set);
+    set.run(&["create", "db", "--primary", "n1"]).ok();
+    let status = || set.run(&["status", "db", "--sentinel-password", "a \"b\""]);
+    eventually("all is well", || (status().code == 0).then_some(()));
+    assert!(status().out.contains("without the fence"));
+    assert_eq!(syncs(&set), before);
+    set.nodes[1].redis = None;
+    assert_eq!(set.redis(set.wait_primary(1), &["get", "first"]), "1");
+}
+
+#[test]
+fn failover_works_with_tls_and_acl_users_on_all_ports() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    Authority::new(set.cluster.directory(), "all").flags("", "node", None);
+    let [ca, cert, key] = ["all-ca.pem", "node.pem", "node.key"]
+        .map(|it| set.cluster.directory().join(it).display().to_string());
+    let login = format!(
+        "user = 'q'\npassword = 'secret'\ntls = {{ ca = '{ca}', cert = '{cert}', key = '{key}' }}"
+    );
+    for n in 0..3 {
+        let port = set.nodes[n].port;
+        // The user `agent` has the rights that the manual lists.
+        let more = format!(
+            "port 0\ntls-port {port}\ntls-ca-cert-file {ca}\ntls-cert-file {cert}\ntls-key-file {key}\ntls-replication yes\n\
+             user default off\nuser q on >secret ~* +@all\nmasteruser q\nmasterauth secret\n\
+             user agent on >secret +info +config|get +replicaof +client|kill +client|pause +client|unpause +quorate.fence\n"
+        );
+        set.configure_redis(n, &(module() + &more));
+        let redis = format!(
+            "[databases.db.redis]\naddress = '127.0.0.1:{port}'\n{}",
+            login.replace("'q'", "'agent'")
+        );
+        set.configure_agent(n, &format!("require_client_cert = true\n{login}"), &redis);
+    }
+    set.create();
+    set.flags = ["--tls", "--cacert", &ca, "--cert", &cert, "--key", &key]
+        .map(String::from)
+        .into();
+    assert!(
+        set.cli(set.nodes[0].sentinel, &["sentinel", "masters"])
+            .starts_with("NOAUTH")
+    );
+    assert!(
+        set.cli(set.nodes[0].sentinel, &["auth", "q", "wrong"])
+            .starts_with("WRONGPASS")
+    );
+    set.flags
+        .extend(["--no-auth-warning", "--user", "q", "--pass", "secret", "-3"].map(String::from));
+    let status = [
+        "status",
+        "db",
+        "--sentinel-user=q",
+        "--sentinel-password=secret",
+        "--sentinel-ca",
+        &ca,
+        "--sentinel-cert",
+        &cert,
+        "--sentinel-key",
+        &key,
+    ];
+    eventually("all is well", || (set.run(&status).code == 0).then_some(()));
+    set.write(0, "first");
+    eventually("a switch is ordered", || {
+        (set.cli(set.nodes[1].sentinel, &["sentinel", "failover", "db"]) == "OK").then_some(())
+    });
+    assert_eq!(set.redis(set.wait_primary(0), &["get", "first"]), "1");
+}
+
+#[test]
+fn agent_leaves_a_foreign_primary_alone_and_refuses_wrong_files() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    set.configure_redis(2, "");
+    (0..3).for_each(|n| set.start_redis(n));
+    set.redis(2, &["set", "precious", "1"]);
+    (0..3).for_each(|n| set.start_agent(n));
+    let create = [
+        "redis",
+        "create",
+        "db",
+        "--primary",
+        "n0",
+        "--timeout",
+        "3s",
+    ];
+    set.cluster
+        .run(&create)
+        .fails(1, "not all replicas have joined");
+    let agents = || set.cluster.run(&["op", "agents"]).ok();
+    eventually("it says why", || {
+        agents().contains("data of its own").then_some(())
+    });
+    assert_eq!(set.redis(2, &["get", "precious"]), "1");
+    for (sentinel, database, why) in [
+        ("", "ttl = '2s'", "either `redis` or `exec`"),
+        ("", "redis.address = 'db'", "not HOST:PORT"),
+        ("", "redis.address = 'db:1'\nttl = '1ms'", "not between"),
+        (
+            "announce = '0.0.0.0:1'",
+            "redis.address = 'db:1'",
+            "set `announce`",
+        ),
+        ("tls.ca = 'none.pem'", "redis.address = 'db:1'", "none.pem"),
+    ] {
+        set.configure_agent(0, sentinel, database);
+        let mut check = quorate();
+        check.args(["agent", "--check-config", "--config", "agent.toml"]);
+        run(check.current_dir(&set.nodes[0].home).stdin(Stdio::null())).fails(2, why);
+    }
+}

@@ -1,0 +1,110 @@
+//! What a driver is told, and what it reports. It carries out one order at a time.
+
+use quorate_types::{DataPosition, FencingToken, Time};
+use serde::{Deserialize, Serialize};
+
+/// The state that a database is to be in. Orders are repeated, so each is idempotent. A driver that
+/// is not sure to reach the process that it last observed only observes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// Change nothing.
+    Observe,
+    /// Take no writes, from clients or from a primary.
+    Park,
+    /// Replicate from a primary.
+    Follow {
+        /// The primary's tenure.
+        token: FencingToken,
+        /// Its address.
+        address: String,
+    },
+    /// Be the primary, and take no write after `until`.
+    Lead {
+        /// The tenure.
+        token: FencingToken,
+        /// The fence's deadline.
+        until: Time,
+    },
+    /// Hold back clients' writes, but keep serving followers.
+    Quiesce {
+        /// The fence's deadline.
+        until: Time,
+    },
+}
+
+/// The state that a database is in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Role {
+    /// It takes writes.
+    Primary,
+    /// A primary that holds back writes.
+    Quiesced,
+    /// It takes no writes.
+    Parked,
+    /// It replicates, or tries to.
+    Following {
+        /// The primary's address.
+        address: String,
+        /// Whether it gets the primary's writes.
+        is_linked: bool,
+    },
+    /// The driver cannot tell until it has carried out an order.
+    Unknown,
+}
+
+impl Role {
+    /// Whether it gets a primary's writes.
+    #[must_use]
+    pub fn is_linked(&self) -> bool {
+        matches!(self, Self::Following { is_linked, .. } if *is_linked)
+    }
+
+    pub(crate) fn may_take_writes(&self) -> bool {
+        !matches!(self, Self::Parked | Self::Following { .. })
+    }
+}
+
+/// How far a database's data has got.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Log {
+    /// The database keeps tokens itself.
+    Position(DataPosition),
+    /// The database names its histories, and begins a new one at each promotion.
+    History {
+        /// Redis' replication id.
+        id: String,
+        /// `None` if the data may not be what that history says.
+        offset: Option<u64>,
+        /// Whether it has no keys.
+        is_empty: bool,
+    },
+}
+
+/// A database after an order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Observation {
+    /// Changes whenever the database may have lost data.
+    pub run: String,
+    /// Where clients and followers reach it.
+    pub address: String,
+    /// Its role.
+    pub role: Role,
+    /// Its data.
+    pub log: Log,
+    /// How many replicas it serves, managed or not.
+    pub attached: u32,
+    /// Higher ones are preferred as the primary.
+    pub priority: i32,
+    /// Whether it keeps a fence's deadline without its agent.
+    pub has_fence: bool,
+}
+
+/// Why an order brought no observation, in words for people.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outage {
+    /// The database certainly takes no writes.
+    Stopped(String),
+    /// It may take writes.
+    Unknown(String),
+}

@@ -1,0 +1,14 @@
+//! Failover of one replicated database: the logic between an agent's session, its driver and the
+//! other agents (docs/failover.md). Start with [`Manager`].
+//!
+//! Deliberately absent: I/O, clocks and randomness, so that the simulator runs this code.
+
+mod driver;
+mod manager;
+mod status;
+mod stored;
+
+pub use driver::{Log, Observation, Order, Outage, Role};
+pub use manager::{Manager, Output, Settings};
+pub use status::{Promise, Question, Serving, Status, View};
+pub use stored::{Lineage, Stored};

@@ -1,0 +1,167 @@
+//! A replica's part: promises, polls, and whom to follow.
+
+use std::time::Duration;
+
+use quorate_types::{FencingToken, PollAnswer, ReplicaReport, TenureId, Time};
+
+use super::{Manager, Output, Peer};
+use crate::driver::{Order, Role};
+use crate::status::{Promise, Question, Serving, Status};
+
+/// How long a copy of an unknown history waits for a peer to explain it, before it gives up its
+/// vote.
+const LINEAGE_TIMEOUT: Duration = Duration::from_millis(500);
+
+#[derive(Debug)]
+pub(super) struct Poll {
+    tenure: TenureId,
+    token: FencingToken,
+    /// When the promise was over, so that the database could be parked.
+    free_at: Option<Time>,
+}
+
+impl Manager {
+    /// The servers ask for this copy's position.
+    pub fn on_poll(&mut self, now: Time, tenure: TenureId, token: FencingToken) {
+        if token < self.stored.fence || token <= self.stored.led {
+            return;
+        }
+        self.raise_fence(token);
+        self.stop_leading(now);
+        self.stored.is_managed = true;
+        self.hosting.poll = Some(Poll {
+            tenure,
+            token,
+            free_at: None,
+        });
+    }
+
+    /// A peer or an operator asks for the status. Call [`step`](Self::step) before answering.
+    pub fn on_question(&mut self, now: Time, question: Question) -> Status {
+        if question.has_news {
+            self.gossip.asked_at = None;
+        }
+        let token = question.token;
+        let may_promise = token > FencingToken::ZERO && token == self.stored.fence;
+        let duration_ms = self.settings.ttl.as_millis().try_into().unwrap_or(u64::MAX);
+        let promise = may_promise.then_some(Promise { token, duration_ms });
+        if promise.is_some() {
+            self.stored.promise = promise;
+            self.promised_until = self.promised_until.max(now + self.settings.ttl);
+        }
+        Status {
+            promise,
+            ..self.status(now)
+        }
+    }
+
+    /// A peer has answered a question that was sent at `asked_at`.
+    pub fn on_answer(&mut self, asked_at: Time, status: Status) {
+        if self.stored.shard.is_some_and(|it| status.shard != Some(it)) {
+            return;
+        }
+        if self.stored.shard.is_some() {
+            self.stored.learn(&status.lineages);
+            if let Some(serving) = &status.serving {
+                self.raise_fence(serving.token);
+                self.hosting.poll.take_if(|it| it.token <= serving.token);
+            }
+            if (self.stored.promise).is_some_and(|it| it.token <= status.stopped) {
+                self.promised_until = Time::ZERO;
+            }
+            if let Some(lead) = &mut self.lead {
+                lead.note_promise(asked_at, &status);
+            }
+        }
+        let node = status.node.clone();
+        self.peers.insert(node, Peer { status, asked_at });
+    }
+
+    pub(super) fn is_fresh(&self, now: Time, peer: &Peer) -> bool {
+        now < peer.asked_at + self.settings.ttl
+    }
+
+    /// The peer that serves under the newest token.
+    pub(super) fn leader(&self, now: Time) -> Option<(&Peer, &Serving)> {
+        let fresh = self.peers.values().filter(|it| self.is_fresh(now, it));
+        let serving = fresh.filter_map(|it| Some((it, it.status.serving.as_ref()?)));
+        let newest = serving.max_by_key(|(_, it)| it.token);
+        newest.filter(|(_, it)| it.token >= self.stored.fence)
+    }
+
+    pub(super) fn follower_order(&self, now: Time) -> Order {
+        let Some(seen) = &self.database.seen else {
+            return Order::Observe;
+        };
+        let is_polled = (self.hosting.poll.as_ref()).is_some_and(|it| it.free_at.is_some());
+        if self.stopping.is_some() || is_polled {
+            return Order::Park;
+        }
+        if !self.stored.is_managed {
+            return Order::Observe;
+        }
+        let Some((leader, serving)) = self.leader(now) else {
+            // It stays with its primary: that may be writable by promises.
+            return match seen.it.role.may_take_writes() {
+                true => Order::Park,
+                false => Order::Observe,
+            };
+        };
+        let has_joined = self.position(now).map(|it| it.token) == Some(serving.token);
+        match leader.status.address.clone() {
+            _ if !serving.admitted.contains(&self.settings.node) => Order::Park,
+            _ if self.wishes.is_paused && has_joined && !seen.it.role.may_take_writes() => {
+                Order::Observe
+            }
+            Some(address) => Order::Follow {
+                token: serving.token,
+                address,
+            },
+            None => Order::Observe,
+        }
+    }
+
+    pub(super) fn answer_poll(&mut self, now: Time) {
+        let leader = self
+            .hosting
+            .assignment
+            .as_ref()
+            .and_then(|it| it.leader.as_ref());
+        let decided = leader.map_or(FencingToken::ZERO, |it| it.token);
+        self.hosting.poll.take_if(|it| it.token <= decided);
+        let Some(poll) = self.hosting.poll.as_mut() else {
+            return;
+        };
+        if now < self.promised_until {
+            poll.free_at = None;
+            return;
+        }
+        let free_at = *poll.free_at.get_or_insert(now);
+        // An earlier order to follow may still have been under way.
+        let is_parked = |seen: &&super::Seen| {
+            let last = self.database.order.as_ref().map(|(order, _)| order);
+            seen.it.role == Role::Parked && seen.ordered_at >= free_at && last == Some(&Order::Park)
+        };
+        let Some(seen) = self.current(now).filter(is_parked) else {
+            return;
+        };
+        let Some(position) = self.stored.position(&seen.it.log) else {
+            if now >= free_at + LINEAGE_TIMEOUT {
+                let (seen, id) = (seen.it.clone(), self.new_data_id(now));
+                self.stored.replace_copy(&seen, id);
+                self.hosting.report_at = now;
+            }
+            return;
+        };
+        let data = self.stored.data().expect("the database was observed");
+        // The servers take an answer only for the copy that stands.
+        if self.hosting.assignment.as_ref().and_then(|it| it.standing) != Some(data) {
+            return;
+        }
+        let tenure = self.hosting.poll.take().expect("it was found above").tenure;
+        self.stored.promise = None;
+        let answer = PollAnswer::of_copy(data, position, self.stored.confirmed);
+        let report = ReplicaReport::Answer { tenure, answer };
+        self.outputs.push(Output::Report(report));
+    }
+}

@@ -1,0 +1,418 @@
+//! The primary's part: its deadline, changes of members, handovers, and stopping.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_types::{
+    Assignment, DataPosition, FencingToken, Member, NodeName, ReplicaSet, Revision, SetChange, Time,
+};
+
+use super::{Manager, Output, Peer};
+use crate::driver::{Order, Outage, Role};
+use crate::status::{Serving, Status};
+use crate::stored::Stored;
+
+/// How long a handover waits for its successor. Clients' writes may wait as long.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A duration on another clock may be shorter by this part: twice the bound on clock rates.
+const DRIFT_DIVISOR: u32 = 50;
+
+#[derive(Debug)]
+pub(super) struct Lead {
+    pub(super) token: FencingToken,
+    /// The latest deadline that the driver was given.
+    pub(super) deadline: Time,
+    /// Until when each follower answers no poll.
+    promises: BTreeMap<Member, Time>,
+    handover: Option<Handover>,
+    transition: Option<Transition>,
+}
+
+#[derive(Debug)]
+struct Handover {
+    successor: Option<NodeName>,
+    deadline: Time,
+    /// Since when writes are held back.
+    quiesced_at: Option<Time>,
+}
+
+/// How far a change of members is.
+#[derive(Debug)]
+struct Transition {
+    version: Revision,
+    since: Time,
+    /// The position that the new members must reach, and when it was read.
+    barrier: Option<(DataPosition, Time)>,
+    is_confirmed: bool,
+}
+
+/// A tenure whose database may still take writes.
+#[derive(Debug)]
+pub(super) struct Stopping {
+    token: FencingToken,
+    since: Time,
+    /// When its fence closes. A restarted agent does not know.
+    fenced_at: Option<Time>,
+}
+
+impl Stopping {
+    pub(super) fn inherited(stored: &Stored, now: Time) -> Self {
+        Self {
+            token: stored.led,
+            since: now,
+            fenced_at: None,
+        }
+    }
+
+    pub(super) fn has_deadline(&self) -> bool {
+        self.fenced_at.is_some()
+    }
+}
+
+impl Lead {
+    pub(super) fn is_handing_over(&self) -> bool {
+        self.handover.is_some()
+    }
+
+    pub(super) fn note_promise(&mut self, asked_at: Time, status: &Status) {
+        let promise = status.promise.filter(|it| it.token == self.token);
+        if let (Some(promise), Some(data)) = (promise, status.data) {
+            let (node, duration) = (&status.node, Duration::from_millis(promise.duration_ms));
+            self.promises.retain(|it, _| it.node != *node);
+            let node = node.clone();
+            let until = asked_at + (duration - duration / DRIFT_DIVISOR);
+            self.promises.insert(Member { node, data }, until);
+        }
+    }
+
+    /// Until when too few members of a set can answer a poll.
+    fn promised_until(&self, set: &ReplicaSet) -> Time {
+        let members = set.members.iter();
+        let mut ends: Vec<_> = members.filter_map(|it| self.promises.get(it)).collect();
+        ends.sort_unstable();
+        let place = set.acks.max(1) as usize - 1;
+        ends.into_iter()
+            .rev()
+            .nth(place)
+            .copied()
+            .unwrap_or_default()
+    }
+}
+
+fn next_set(assignment: &Assignment) -> &ReplicaSet {
+    match &assignment.change {
+        Some(SetChange::Members(next)) => next,
+        _ => &assignment.set,
+    }
+}
+
+/// The nodes that may replicate: `WAIT` counts each, so each poll must ask it or the primary. A node
+/// whose member is lost may, since then a poll needs all the others. So may the newcomers of a set
+/// that is too small to acknowledge anything.
+fn admitted(assignment: &Assignment) -> Vec<NodeName> {
+    let set = &assignment.set;
+    let is_founding = set.members.len() <= set.acks as usize;
+    let nodes = next_set(assignment).members.iter().map(|it| &it.node);
+    let nodes = nodes.filter(|it| is_founding || set.member_on(it).is_some());
+    nodes.cloned().collect()
+}
+
+impl Manager {
+    /// The session's lease on a tenure.
+    pub fn on_lease(&mut self, token: FencingToken, until: Time) {
+        self.hosting.lease = (token, until);
+    }
+
+    fn lease(&self, lead: &Lead) -> Time {
+        let (token, until) = self.hosting.lease;
+        if token == lead.token {
+            until
+        } else {
+            Time::ZERO
+        }
+    }
+
+    /// The servers ask for a handover.
+    pub fn on_handover(&mut self, now: Time, token: FencingToken, successor: Option<NodeName>) {
+        let is_paused = self.wishes.is_paused;
+        match self.lead_of(token).filter(|_| !is_paused) {
+            Some(lead) => {
+                lead.handover = Some(Handover {
+                    successor,
+                    deadline: now + HANDOVER_TIMEOUT,
+                    quiesced_at: None,
+                });
+            }
+            None => self.outputs.push(Output::Decline(token)),
+        }
+    }
+
+    /// The servers have called a handover off.
+    pub fn on_continue(&mut self, token: FencingToken) {
+        if let Some(lead) = self.lead_of(token) {
+            lead.handover = None;
+        }
+    }
+
+    /// The servers have revoked this node's tenure.
+    pub fn on_revoked(&mut self, now: Time, token: FencingToken) {
+        self.raise_fence(token);
+        self.on_ended(now, token);
+        if token > self.stored.led || token <= self.stopped {
+            self.finish_tenure(token);
+        }
+    }
+
+    /// This session's part in a tenure is over.
+    pub fn on_ended(&mut self, now: Time, token: FencingToken) {
+        if self.lead_of(token).is_some() {
+            self.stop_leading(now);
+        }
+    }
+
+    /// The agent is to stop. Withdraw from the group if [`has_tenure`](Self::has_tenure), and go on
+    /// until [`has_left`](Self::has_left).
+    pub fn on_leave(&mut self, now: Time) {
+        self.wishes.leaves_at.get_or_insert(now);
+    }
+
+    /// Whether the agent may exit. A former primary stays until it follows its successor, because
+    /// its peers and clients learn of the handover from it.
+    #[must_use]
+    pub fn has_left(&self, now: Time) -> bool {
+        let Some(since) = self.wishes.leaves_at else {
+            return false;
+        };
+        let is_parked = self
+            .current(now)
+            .is_some_and(|it| it.it.role == Role::Parked);
+        let lingers = is_parked && now < since + 2 * HANDOVER_TIMEOUT;
+        self.wishes.is_paused || !self.has_tenure() && !lingers
+    }
+
+    /// Whether the session holds a tenure that it must not give up yet, as closing it would.
+    #[must_use]
+    pub fn has_tenure(&self) -> bool {
+        self.lead.is_some() || self.stopping.as_ref().is_some_and(Stopping::has_deadline)
+    }
+
+    fn lead_of(&mut self, token: FencingToken) -> Option<&mut Lead> {
+        self.lead.as_mut().filter(|it| it.token == token)
+    }
+
+    pub(super) fn stop_leading(&mut self, now: Time) {
+        if let Some(lead) = self.lead.take() {
+            self.stopping = Some(Stopping {
+                token: lead.token,
+                since: now,
+                fenced_at: Some(lead.deadline + self.settings.ttl / DRIFT_DIVISOR),
+            });
+        }
+    }
+
+    /// Until when nobody else can be elected.
+    pub(super) fn safe_until(&self) -> Time {
+        let (Some(lead), Some(assignment)) = (&self.lead, &self.hosting.assignment) else {
+            return Time::ZERO;
+        };
+        let promised = lead.promised_until(&assignment.set);
+        self.lease(lead)
+            .max(promised.min(lead.promised_until(next_set(assignment))))
+    }
+
+    pub(super) fn serving(&self, now: Time) -> Option<Serving> {
+        let (lead, assignment) = (self.lead.as_ref()?, self.hosting.assignment.as_ref()?);
+        // A connection that is being replaced changes nothing for clients.
+        let seen = self.database.seen.as_ref().filter(|_| !self.is_down(now))?;
+        let is_primary = matches!(seen.it.role, Role::Primary | Role::Quiesced);
+        (is_primary && now < self.safe_until()).then(|| Serving {
+            token: lead.token,
+            admitted: admitted(assignment),
+            is_handing_over: lead.is_handing_over(),
+            is_on_promises: now >= self.lease(lead),
+        })
+    }
+
+    pub(super) fn leader_order(&self, now: Time) -> Order {
+        let lead = self.lead.as_ref().expect("the caller has checked it");
+        // A peer's longer TTL must not delay a failover.
+        let until = self.safe_until().min(now + self.settings.ttl);
+        let token = lead.token;
+        match lead.handover.as_ref().and_then(|it| it.quiesced_at) {
+            _ if now >= until => Order::Park,
+            Some(_) => Order::Quiesce { until },
+            None => Order::Lead { token, until },
+        }
+    }
+
+    pub(super) fn step_lead(&mut self, now: Time) {
+        if self
+            .lead
+            .as_ref()
+            .is_some_and(|it| !self.may_lead(now, it.token))
+        {
+            self.stop_leading(now);
+        }
+        self.step_handover(now);
+        self.step_transition(now);
+        self.step_stopping(now);
+        self.begin_leading(now);
+    }
+
+    /// The token under which the servers name this node as the leader.
+    fn own_token(&self) -> Option<FencingToken> {
+        let leader = self.hosting.assignment.as_ref()?.leader.as_ref()?;
+        (leader.node == self.settings.node).then_some(leader.token)
+    }
+
+    fn may_lead(&self, now: Time, token: FencingToken) -> bool {
+        let seen = self.database.seen.as_ref();
+        let follows = seen.is_some_and(|it| matches!(it.it.role, Role::Following { .. }));
+        let is_late = |since: Time| now >= since + HANDOVER_TIMEOUT * 3 / 2;
+        self.own_token() == Some(token)
+            && token == self.stored.fence
+            && self.is_member()
+            && !follows
+            && (self.wishes.is_paused || !self.is_down(now))
+            && !self.wishes.leaves_at.is_some_and(is_late)
+    }
+
+    pub(super) fn is_member(&self) -> bool {
+        let assignment = self.hosting.assignment.as_ref();
+        let member = assignment.and_then(|it| it.set.member_on(&self.settings.node));
+        member.is_some_and(|it| Some(it.data) == self.stored.data())
+    }
+
+    fn begin_leading(&mut self, now: Time) {
+        let is_idle = self.lead.is_none() && self.stopping.is_none();
+        let Some(token) = self.own_token().filter(|it| is_idle && *it > self.stopped) else {
+            return;
+        };
+        let log = self.database.seen.as_ref().map(|it| it.it.log.clone());
+        match log.filter(|_| token > self.stored.led && self.may_lead(now, token)) {
+            Some(log) => {
+                self.stored.begin_tenure(token, &log);
+                self.lead = Some(Lead {
+                    token,
+                    deadline: Time::ZERO,
+                    promises: BTreeMap::new(),
+                    handover: None,
+                    transition: None,
+                });
+            }
+            None => self.finish_tenure(token),
+        }
+    }
+
+    fn step_stopping(&mut self, now: Time) {
+        let Some(stopping) = &self.stopping else {
+            return;
+        };
+        let (seen, outage) = (&self.database.seen, &self.database.outage);
+        let is_stopped = seen
+            .as_ref()
+            .is_some_and(|it| it.ordered_at >= stopping.since && !it.it.role.may_take_writes());
+        let is_dead = matches!(outage, Some((Outage::Stopped(_), _))) && !self.database.is_busy;
+        if is_stopped || is_dead || stopping.fenced_at.is_some_and(|at| now >= at) {
+            let token = stopping.token;
+            self.stopping = None;
+            self.finish_tenure(token);
+        }
+    }
+
+    fn finish_tenure(&mut self, token: FencingToken) {
+        // The tenure may be of a replica set that this node has left since.
+        if token <= self.stored.fence {
+            self.stopped = self.stopped.max(token);
+        }
+        self.outputs.push(Output::Release(token));
+    }
+
+    fn step_handover(&mut self, now: Time) {
+        let Some((token, handover)) =
+            (self.lead.as_ref()).and_then(|it| Some((it.token, it.handover.as_ref()?)))
+        else {
+            return;
+        };
+        let successor = handover
+            .successor
+            .as_ref()
+            .and_then(|it| self.peers.get(it));
+        let successor = successor
+            .filter(|it| self.is_fresh(now, it))
+            .map(|it| &it.status);
+        let linked = successor.filter(|it| it.role.as_ref().is_some_and(Role::is_linked));
+        let reached = linked
+            .and_then(|it| it.position)
+            .filter(|it| it.token == token);
+        let is_quiet = self
+            .current(now)
+            .zip(handover.quiesced_at)
+            .is_some_and(|(seen, since)| {
+                seen.it.role == Role::Quiesced && seen.ordered_at >= since
+            });
+        let has_caught_up = is_quiet && reached.is_some() && reached >= self.position(now);
+        let is_overdue = now >= handover.deadline;
+        let must_go = handover.successor.is_none() || is_overdue && self.wishes.leaves_at.is_some();
+        if has_caught_up || must_go {
+            return self.stop_leading(now);
+        }
+        let lead = self.lead.as_mut().expect("it was found above");
+        if is_overdue {
+            lead.handover = None;
+            self.outputs.push(Output::Decline(token));
+        } else if let Some(handover) = lead.handover.as_mut().filter(|_| reached.is_some()) {
+            handover.quiesced_at.get_or_insert(now);
+        }
+    }
+
+    /// Confirms a change of members once enough of the new ones have all earlier writes.
+    fn step_transition(&mut self, now: Time) {
+        let (Some(lead), Some(assignment)) = (&mut self.lead, &self.hosting.assignment) else {
+            return;
+        };
+        let (token, version, known) = (lead.token, assignment.version, lead.transition.take());
+        let Some(SetChange::Members(next)) = &assignment.change else {
+            return;
+        };
+        let mut transition = known
+            .filter(|it| it.version == version)
+            .unwrap_or(Transition {
+                version,
+                since: now,
+                barrier: None,
+                is_confirmed: false,
+            });
+        let followers = |since: Time| {
+            let peers = self.peers.values().filter(move |it| it.asked_at >= since);
+            let is_next = |peer: &&Peer| {
+                let member = next.member_on(&peer.status.node);
+                member.is_some_and(|it| Some(it.data) == peer.status.data)
+            };
+            peers.filter(is_next).map(|it| &it.status)
+        };
+        // Until the one that leaves has detached, `WAIT` may count it instead of a new member.
+        let shrinks = (assignment.set.members.iter()).any(|it| next.member_on(&it.node).is_none());
+        let linked =
+            followers(transition.since).filter(|it| it.role.as_ref().is_some_and(Role::is_linked));
+        let linked = linked.count();
+        let is_settled = self.current(now).is_some_and(|seen| {
+            seen.ordered_at >= transition.since && (!shrinks || seen.it.attached as usize <= linked)
+        });
+        if transition.barrier.is_none() && is_settled {
+            let position = self.position(now).filter(|it| it.token == token);
+            transition.barrier = position.map(|it| (it, now));
+        }
+        let needed = (next.acks as usize).min(next.members.len().saturating_sub(1));
+        let is_reached = transition.barrier.is_some_and(|(barrier, since)| {
+            followers(since)
+                .filter(|it| it.position >= Some(barrier))
+                .count()
+                >= needed
+        });
+        if is_reached && !std::mem::replace(&mut transition.is_confirmed, true) {
+            self.confirm(version);
+        }
+        self.lead.as_mut().expect("it was found above").transition = Some(transition);
+    }
+}

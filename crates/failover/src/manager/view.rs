@@ -1,0 +1,109 @@
+//! What a manager shows to peers, clients and operators.
+
+use quorate_types::Time;
+
+use super::{Manager, Peer};
+use crate::driver::{Outage, Role};
+use crate::status::{Status, View};
+
+impl Manager {
+    pub(super) fn status(&self, now: Time) -> Status {
+        let last = self.database.seen.as_ref().map(|it| &it.it);
+        Status {
+            node: self.settings.node.clone(),
+            shard: self.stored.shard,
+            data: self.stored.data(),
+            address: last.map(|it| it.address.clone()),
+            role: last
+                .filter(|_| !self.is_down(now))
+                .map(|it| it.role.clone()),
+            position: self.position(now),
+            serving: self.serving(now),
+            stopped: self.stopped,
+            lineages: self.stored.lineages.clone(),
+            promise: None,
+            priority: last.map_or(0, |it| it.priority),
+            attached: last.map_or(0, |it| it.attached),
+            has_fence: last.is_some_and(|it| it.has_fence),
+            problem: self.problem(now),
+        }
+    }
+
+    pub(super) fn is_in_sync(&self, now: Time) -> bool {
+        let is_linked = self.current(now).is_some_and(|it| it.it.role.is_linked());
+        let has_joined = self
+            .position(now)
+            .is_some_and(|it| it.token == self.stored.fence);
+        has_joined && (is_linked || self.serving(now).is_some())
+    }
+
+    /// Why this node cannot stand in for another.
+    pub(super) fn problem(&self, now: Time) -> Option<String> {
+        let seen = match (&self.database.seen, &self.database.outage) {
+            (Some(seen), _) if !self.is_down(now) => &seen.it,
+            (_, Some((Outage::Stopped(why) | Outage::Unknown(why), _))) => {
+                return Some(why.clone());
+            }
+            _ => return Some("the database does not answer".into()),
+        };
+        // A new primary's followers need a moment, and without a primary nobody can do better.
+        let lags = |at: Time| now >= at + self.settings.ttl && self.leader(now).is_some();
+        let problem = match self.reason_to_abstain(seen) {
+            Some(reason) if !self.stored.is_managed => reason,
+            _ if self.hosting.assignment.is_none() => "the servers have given it no replica",
+            _ if !self.is_member() => "it is not a member of the replica set",
+            _ if self.synced_at.is_none_or(lags) => "it is not in sync with a primary",
+            _ => return None,
+        };
+        Some(problem.into())
+    }
+
+    fn primary(&self, now: Time) -> Option<(String, Time)> {
+        if let Some((peer, _)) = self.leader(now) {
+            return Some((
+                peer.status.address.clone()?,
+                peer.asked_at + self.settings.ttl,
+            ));
+        }
+        let seen = self.database.seen.as_ref()?;
+        if self.serving(now).is_some() {
+            return Some((seen.it.address.clone(), self.safe_until()));
+        }
+        // Before a takeover, clients are sent where the replication goes.
+        let is_taken_over = !self.wishes.is_unfounded || self.stored.is_managed;
+        let address = match &self.current(now).filter(|_| !is_taken_over)?.it.role {
+            Role::Primary if seen.it.attached > 0 => &seen.it.address,
+            Role::Following { address, is_linked } if *is_linked => address,
+            _ => return None,
+        };
+        Some((address.clone(), seen.at + self.settings.ttl))
+    }
+
+    /// The replica set as this agent sees it.
+    #[must_use]
+    pub fn view(&self, now: Time) -> View {
+        let shown = |peer: &Peer| {
+            let mut status = peer.status.clone();
+            if !self.is_fresh(now, peer) {
+                (status.role, status.position, status.serving) = (None, None, None);
+            }
+            status
+        };
+        let (own, peers) = (self.status(now), self.peers.values().map(shown));
+        let peers: Vec<_> = peers.collect();
+        let set = self.hosting.assignment.as_ref().map(|it| &it.set);
+        let can_answer = |status: &&Status| {
+            let member = set.and_then(|it| it.member_on(&status.node));
+            member.is_some_and(|it| Some(it.data) == status.data)
+                && status.position.is_some()
+                && status.serving.is_none()
+        };
+        View {
+            answers_available: peers.iter().chain([&own]).filter(can_answer).count(),
+            answers_needed: set.map(|it| it.answers_needed()),
+            primary: self.primary(now),
+            own,
+            peers,
+        }
+    }
+}

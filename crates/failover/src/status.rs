@@ -1,0 +1,89 @@
+//! What agents tell each other, and what they show to clients and operators.
+//!
+//! An agent believes only the answers of peers that it has dialled, at addresses from the servers.
+//! A question changes nothing that could harm.
+
+use quorate_types::{DataId, DataPosition, FencingToken, NodeName, ShardId, Time};
+use serde::{Deserialize, Serialize};
+
+use crate::driver::Role;
+use crate::stored::Lineage;
+
+/// Asks a peer for its [`Status`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Question {
+    /// The tenure for which the asker wants a promise, or zero.
+    pub token: FencingToken,
+    /// Whether the asker's own status has changed, so that the peer should ask back at once.
+    pub has_news: bool,
+}
+
+/// "For so long I answer no poll, unless this tenure's primary has stopped."
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Promise {
+    /// The tenure.
+    pub token: FencingToken,
+    /// From the question's arrival.
+    pub duration_ms: u64,
+}
+
+/// What a primary adds to its status.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Serving {
+    /// Its tenure.
+    pub token: FencingToken,
+    /// The nodes that may replicate from it.
+    pub admitted: Vec<NodeName>,
+    /// Whether it waits for a successor to catch up.
+    pub is_handing_over: bool,
+    /// Whether only promises keep it writable.
+    pub is_on_promises: bool,
+}
+
+/// One agent and its database.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Status {
+    /// The node.
+    pub node: NodeName,
+    /// The replica set that it belongs to, once the servers have named it.
+    pub shard: Option<ShardId>,
+    /// Its copy.
+    pub data: Option<DataId>,
+    /// The database's last known address.
+    pub address: Option<String>,
+    /// `None` while the database does not answer.
+    pub role: Option<Role>,
+    /// `None` while it is not known.
+    pub position: Option<DataPosition>,
+    /// Set while it is the primary.
+    pub serving: Option<Serving>,
+    /// The last tenure under which it certainly takes no more writes.
+    pub stopped: FencingToken,
+    /// The histories that it knows.
+    pub lineages: Vec<Lineage>,
+    /// The promise that the question asked for, if it is given.
+    pub promise: Option<Promise>,
+    /// As in [`Observation`](crate::Observation).
+    pub priority: i32,
+    /// As in [`Observation`](crate::Observation).
+    pub attached: u32,
+    /// As in [`Observation`](crate::Observation).
+    pub has_fence: bool,
+    /// Why it cannot stand in for another node.
+    pub problem: Option<String>,
+}
+
+/// The replica set as one agent sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct View {
+    /// This agent.
+    pub own: Status,
+    /// The last answer of each other agent. The role of a silent one is `None`.
+    pub peers: Vec<Status>,
+    /// The primary's address, and until when that may be said.
+    pub primary: Option<(String, Time)>,
+    /// How many members must answer a poll, if this agent knows the set.
+    pub answers_needed: Option<usize>,
+    /// How many members would, if the primary were lost.
+    pub answers_available: usize,
+}

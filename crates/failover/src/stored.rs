@@ -1,0 +1,182 @@
+//! What an agent keeps on disk, and how it turns a database's history into a position.
+
+use quorate_types::{DataId, DataPosition, FencingToken, Revision, ShardId};
+use serde::{Deserialize, Serialize};
+
+use crate::driver::{Log, Observation, Role};
+use crate::status::Promise;
+
+/// A copy that is more promotions behind counts as lost.
+const LINEAGES_MAX: usize = 16;
+
+/// The tenure that a history belongs to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lineage {
+    history: String,
+    fork: Fork,
+}
+
+/// Where a tenure began. A replica adopts the new history's id before it has got that far.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Fork {
+    token: FencingToken,
+    start: u64,
+    parent: Option<String>,
+}
+
+/// One copy of the data. Its vote ends with it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Identity {
+    data: DataId,
+    run: String,
+    /// The history that it began with, while no lineage explains that.
+    origin: Option<String>,
+    /// Set from the order to lead until the order to follow: new histories are of this tenure.
+    fork: Option<Fork>,
+}
+
+/// An agent's memory of one database. Losing it costs the copy's vote, but no safety.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stored {
+    pub(crate) shard: Option<ShardId>,
+    /// Whether the agent may give the database orders.
+    pub(crate) is_managed: bool,
+    /// The highest token of a poll or a leader.
+    pub(crate) fence: FencingToken,
+    /// The last tenure under which the database was told to lead.
+    pub(crate) led: FencingToken,
+    /// The last change of members that this node confirmed.
+    pub(crate) confirmed: Revision,
+    /// The promise that a restarted agent has to wait out.
+    pub(crate) promise: Option<Promise>,
+    pub(crate) lineages: Vec<Lineage>,
+    copy: Option<Identity>,
+    /// The last tenure that the data joined.
+    joined: FencingToken,
+}
+
+impl Stored {
+    pub(crate) fn data(&self) -> Option<DataId> {
+        self.copy.as_ref().map(|it| it.data)
+    }
+
+    /// Forgets all about another replica set.
+    pub(crate) fn join_shard(&mut self, shard: ShardId) {
+        *self = Self {
+            shard: Some(shard),
+            promise: self.promise,
+            ..Self::default()
+        };
+    }
+
+    /// Takes note of an observation. `new_id` is used if it shows another copy.
+    pub(crate) fn observe(&mut self, seen: &Observation, new_id: impl FnOnce() -> DataId) {
+        if self.copy.as_ref().is_none_or(|it| it.run != seen.run) {
+            self.replace_copy(seen, new_id());
+        }
+        let copy = self.copy.as_mut().expect("it was made above");
+        // Whoever made it follow has also let it adopt a foreign history.
+        copy.fork
+            .take_if(|_| matches!(seen.role, Role::Following { .. }));
+        if let (Some(fork), Log::History { id, .. }) = (copy.fork.clone(), &seen.log)
+            && copy.origin.as_ref() != Some(id)
+        {
+            let history = id.clone();
+            self.learn(&[Lineage { history, fork }]);
+        }
+        if let Some(position) = self.exact_position(&seen.log) {
+            self.joined = position.token;
+            self.copy.as_mut().expect("it was made above").origin = None;
+        }
+    }
+
+    /// Gives up the copy's vote: nobody can say what its data is.
+    pub(crate) fn replace_copy(&mut self, seen: &Observation, data: DataId) {
+        let origin = match &seen.log {
+            Log::History { id, .. } => Some(id.clone()),
+            Log::Position(_) => None,
+        };
+        if matches!(seen.log, Log::History { is_empty: true, .. }) {
+            self.joined = FencingToken::ZERO;
+        }
+        self.copy = Some(Identity {
+            data,
+            run: seen.run.clone(),
+            origin,
+            fork: None,
+        });
+    }
+
+    /// Call it before the database is promoted, with its parked log.
+    pub(crate) fn begin_tenure(&mut self, token: FencingToken, log: &Log) {
+        self.led = token;
+        let (Log::History { id, offset, .. }, is_known) = (log, self.exact_position(log).is_some())
+        else {
+            return;
+        };
+        let fork = Fork {
+            token,
+            start: offset.unwrap_or(0),
+            parent: is_known.then(|| id.clone()),
+        };
+        self.copy.as_mut().expect("a log was observed").fork = Some(fork);
+    }
+
+    /// Call it before the database is told to follow.
+    pub(crate) fn end_fork(&mut self) {
+        if let Some(copy) = &mut self.copy {
+            copy.fork = None;
+        }
+    }
+
+    pub(crate) fn learn(&mut self, lineages: &[Lineage]) {
+        for lineage in lineages {
+            if self.lineages.iter().all(|it| it.history != lineage.history) {
+                self.lineages.push(lineage.clone());
+            }
+        }
+        self.lineages.sort_by_key(|it| it.fork.token);
+        let excess = self.lineages.len().saturating_sub(LINEAGES_MAX);
+        self.lineages.drain(..excess);
+    }
+
+    /// The position with which this copy may vote.
+    pub(crate) fn position(&self, log: &Log) -> Option<DataPosition> {
+        self.exact_position(log).or_else(|| {
+            let Log::History { id, is_empty, .. } = log else {
+                return None;
+            };
+            // Such a copy has confirmed nothing, so this only ranks the survivors of a cold start:
+            // the last primary first, then its followers.
+            let rank = DataPosition {
+                token: self.joined,
+                offset: u64::from(self.led >= self.joined),
+            };
+            let is_origin = self.copy.as_ref()?.origin.as_ref() == Some(id);
+            is_origin.then(|| {
+                if *is_empty {
+                    DataPosition::default()
+                } else {
+                    rank
+                }
+            })
+        })
+    }
+
+    fn exact_position(&self, log: &Log) -> Option<DataPosition> {
+        let (mut history, offset) = match log {
+            Log::Position(position) => return Some(*position),
+            Log::History { id, offset, .. } => (id, (*offset)?),
+        };
+        for _ in 0..LINEAGES_MAX {
+            let fork = &self.lineages.iter().find(|it| it.history == *history)?.fork;
+            let token = fork.token;
+            match &fork.parent {
+                _ if offset >= fork.start => return Some(DataPosition { token, offset }),
+                Some(parent) => history = parent,
+                None => return Some(DataPosition::default()),
+            }
+        }
+        None
+    }
+}

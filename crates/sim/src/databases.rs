@@ -1,0 +1,267 @@
+//! A small world of replicated databases under their agents (docs/simulation.md#databases).
+//!
+//! It runs the shipping state machine, planners and `Manager`, around a model of Redis with the
+//! fence. The checks read only that model.
+
+mod agent;
+mod backbone;
+mod faults;
+mod redis;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fastrand::Rng;
+use quorate_failover::{Question, Status, Stored};
+use quorate_types::{NodeName, Time};
+
+use self::agent::Agent;
+use self::backbone::Backbone;
+use self::redis::Redis;
+use crate::checkers::{Verdict, Violation};
+use crate::stores::Counts;
+
+const HOSTS: usize = 4;
+/// The servers' place among the hosts.
+const SERVERS: usize = HOSTS;
+const TTL_MS: u64 = 600;
+const TICK_MS: u64 = 5;
+/// When faults begin and end, and how long the set may take to be whole again after that.
+const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
+const CALM_MS: u64 = 90_000;
+
+/// What must have happened in a range of seeds, or its checks have shown nothing.
+pub const EXPECTED: [&str; 8] = [
+    "writes confirmed",
+    "writes without the servers",
+    "promotions",
+    "partial syncs",
+    "full syncs",
+    "databases that lose data",
+    "switches ordered",
+    "sets resized",
+];
+
+/// Which faults a world has, and so what it must keep.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Weather {
+    /// Only the servers go away: no write is refused.
+    ServersAway,
+    /// Only planned switches: no accepted write is lost.
+    Switches,
+    /// All faults, but one loss of data at a time.
+    Rough,
+    /// Any number of losses. The set may stay without a primary.
+    Ruinous,
+}
+
+struct Host {
+    name: NodeName,
+    /// Its clock's rate, in thousandths.
+    rate: u64,
+    redis: Redis,
+    agent: Option<Agent>,
+    /// The agent's disk.
+    stored: Stored,
+}
+
+impl Host {
+    fn time(&self, now_ms: u64) -> Time {
+        Time(now_ms * self.rate * 1_000)
+    }
+}
+
+/// What agents send each other. `life` and `asked_at` are the asker's.
+enum Message {
+    Question {
+        life: u64,
+        asked_at: Time,
+        question: Question,
+    },
+    Answer {
+        life: u64,
+        asked_at: Time,
+        status: Box<Status>,
+    },
+}
+
+struct World {
+    random: Rng,
+    weather: Weather,
+    now_ms: u64,
+    hosts: Vec<Host>,
+    backbone: Backbone,
+    /// When each arrives, from where, and where.
+    messages: Vec<(u64, usize, usize, Message)>,
+    /// Until when each link is cut.
+    cuts: BTreeMap<(usize, usize), u64>,
+    /// The writes that must survive.
+    confirmed: BTreeSet<u64>,
+    /// The history that was last found to have them all.
+    checked: u64,
+    last_id: u64,
+    counts: Counts,
+    traces: bool,
+}
+
+/// Runs one seed.
+#[must_use]
+pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
+    let mut random = Rng::with_seed(seed);
+    let host = |at: usize| Host {
+        name: NodeName::new(&format!("n{at}")).expect("a valid name"),
+        rate: random.u64(996..=1_004),
+        redis: Redis::default(),
+        agent: None,
+        stored: Stored::default(),
+    };
+    let mut world = World {
+        hosts: (0..HOSTS).map(host).collect(),
+        weather: match seed % 10 {
+            0 => Weather::ServersAway,
+            1 => Weather::Switches,
+            2..5 => Weather::Ruinous,
+            _ => Weather::Rough,
+        },
+        random,
+        now_ms: 0,
+        backbone: Backbone::default(),
+        messages: Vec::new(),
+        cuts: BTreeMap::new(),
+        confirmed: BTreeSet::new(),
+        checked: 0,
+        last_id: 0,
+        counts: Counts::new(),
+        traces,
+    };
+    let played = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| world.play()));
+    let verdict = played.unwrap_or_else(|_| world.violation("panic", "the message is above"));
+    (world.counts, verdict.err())
+}
+
+impl World {
+    fn play(&mut self) -> Verdict {
+        self.found_set();
+        while self.now_ms < FAULTY_MS.end + CALM_MS {
+            self.now_ms += TICK_MS;
+            self.inflict_faults();
+            self.tick_backbone();
+            self.deliver_messages();
+            for at in 0..HOSTS {
+                self.tick_redis(at);
+                self.tick_agent(at);
+                self.check_primaries()?;
+            }
+            self.write()?;
+            if self.now_ms > FAULTY_MS.end + 4 * TTL_MS && self.is_whole() {
+                return Ok(());
+            }
+        }
+        // A second copy can lose its vote while the first is being repaired: docs/failover.md.
+        if self.counts.contains_key("databases that lose data") && self.is_blocked() {
+            self.count(if self.weather == Weather::Ruinous {
+                "sets that wait for an operator"
+            } else {
+                "sets that wait for an operator after one loss"
+            });
+            return Ok(());
+        }
+        self.violation(
+            "sets_recover",
+            "the set is not whole long after the last fault",
+        )
+    }
+
+    fn writable(&self) -> impl Iterator<Item = usize> {
+        (0..HOSTS).filter(|at| {
+            self.hosts[*at]
+                .redis
+                .takes_writes(self.hosts[*at].time(self.now_ms))
+        })
+    }
+
+    /// A frozen primary counts, since it may wake at any moment.
+    fn check_primaries(&mut self) -> Verdict {
+        let writable: Vec<_> = self.writable().collect();
+        let redis = match writable[..] {
+            [] => return Ok(()),
+            [at] => &self.hosts[at].redis,
+            _ => return self.violation("one_primary", format!("{writable:?} take writes")),
+        };
+        if std::mem::replace(&mut self.checked, redis.history) == redis.history {
+            return Ok(());
+        }
+        match self.confirmed.iter().find(|it| !redis.writes.contains(it)) {
+            Some(id) => self.violation(
+                "confirmed_writes_are_kept",
+                format!("{writable:?} lacks write {id}"),
+            ),
+            None => Ok(()),
+        }
+    }
+
+    fn write(&mut self) -> Verdict {
+        let Some(at) = self.writable().next() else {
+            let must_serve =
+                self.weather == Weather::ServersAway && FAULTY_MS.contains(&self.now_ms);
+            return match must_serve {
+                true => self.violation("writes_go_on", "nobody takes writes"),
+                false => Ok(()),
+            };
+        };
+        if self.random.u8(..4) == 0 && self.hosts[at].redis.serves_clients(self.now_ms) {
+            let id = self.new_id();
+            self.hosts[at].redis.writes.push(id);
+            if self.weather == Weather::Switches {
+                self.confirmed.insert(id);
+            }
+            if self.backbone.away_until_ms > self.now_ms + TTL_MS {
+                self.count("writes without the servers");
+            }
+        }
+        Ok(())
+    }
+
+    fn violation(&self, checker: &'static str, what: impl std::fmt::Display) -> Verdict {
+        Err(Violation {
+            checker,
+            guarantee: "14: managed databases",
+            what: format!("at {} ms, {what}", self.now_ms),
+        })
+    }
+
+    fn is_linked(&self, a: usize, b: usize) -> bool {
+        let is_away = a.max(b) == SERVERS && self.now_ms < self.backbone.away_until_ms;
+        !is_away
+            && self
+                .cuts
+                .get(&(a.min(b), a.max(b)))
+                .is_none_or(|until| *until <= self.now_ms)
+    }
+
+    /// When something that is sent now arrives. Some things take longer than a lease.
+    fn arrival_ms(&mut self) -> u64 {
+        let is_rough = matches!(self.weather, Weather::Rough | Weather::Ruinous)
+            && FAULTY_MS.contains(&self.now_ms);
+        self.now_ms
+            + match self.random.u16(..1_000) {
+                0..3 if is_rough => self.random.u64(..2 * TTL_MS),
+                3..60 if is_rough => self.random.u64(..100),
+                _ => self.random.u64(..8),
+            }
+    }
+
+    fn new_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    fn count(&mut self, what: &'static str) {
+        *self.counts.entry(what).or_default() += 1;
+    }
+
+    fn trace(&self, line: impl FnOnce() -> String) {
+        if self.traces {
+            println!("{:>6} {}", self.now_ms, line());
+        }
+    }
+}

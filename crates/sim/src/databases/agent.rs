@@ -1,0 +1,347 @@
+//! An agent's process: the shipping `Manager`, with a simple session and simulated I/O.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use quorate_coord::{Command, NodeSpec, Reply, ShardCommand};
+use quorate_failover::{Manager, Order, Outage, Output, Settings};
+use quorate_types::{
+    ContractVersion, DirectiveKind, FencingToken, ReplicaDirective, Report, SessionKey, TenureId,
+    Time,
+};
+
+use super::backbone::set;
+use super::{HOSTS, Message, SERVERS, TTL_MS, World};
+
+pub(super) enum Directive {
+    Tenure(TenureId, DirectiveKind),
+    Replica(ReplicaDirective),
+}
+
+pub(super) struct Session {
+    pub(super) key: SessionKey,
+    /// What is on its way down and up, each with its arrival.
+    pub(super) down: VecDeque<(u64, Directive)>,
+    up: VecDeque<(u64, Command)>,
+    lease: Time,
+    kept_alive_ms: u64,
+    /// The tenure that it holds, and whether its lease counts.
+    held: Option<(TenureId, FencingToken, bool)>,
+}
+
+pub(super) struct Agent {
+    life: u64,
+    pub(super) frozen_until_ms: u64,
+    manager: Manager,
+    pub(super) session: Option<Session>,
+    /// The driver's order, and when the database gets it.
+    order: Option<(u64, Order)>,
+    /// The run that the driver is connected to.
+    run: u64,
+}
+
+impl World {
+    /// Replaces a host's agent, which starts at the given time.
+    pub(super) fn restart_agent(&mut self, at: usize, start_ms: u64) {
+        let (life, host) = (self.new_id(), &mut self.hosts[at]);
+        let settings = Settings {
+            node: host.name.clone(),
+            port: at.to_string(),
+            ttl: Duration::from_millis(TTL_MS),
+            interval: Duration::from_millis(30),
+            seed: life,
+        };
+        let mut manager = Manager::new(settings, host.stored.clone(), host.time(start_ms));
+        manager.on_settings(at == 0, false);
+        host.agent = Some(Agent {
+            life,
+            frozen_until_ms: start_ms,
+            manager,
+            session: None,
+            order: None,
+            run: 0,
+        });
+    }
+
+    /// Whether the last loss is repaired, as an operator would see it.
+    pub(super) fn has_all_votes(&self) -> bool {
+        let members = self.backbone.members();
+        let mut hosts = self.hosts.iter().filter(|it| members.contains(&it.name));
+        hosts.all(|host| {
+            let view = host
+                .agent
+                .as_ref()
+                .map(|it| it.manager.view(host.time(self.now_ms)));
+            view.is_some_and(|it| it.own.problem.is_none() && it.own.data.is_some())
+                && host
+                    .agent
+                    .as_ref()
+                    .is_some_and(|it| it.run == host.redis.run)
+        })
+    }
+
+    fn agent(&mut self, at: usize) -> &mut Agent {
+        self.hosts[at]
+            .agent
+            .as_mut()
+            .expect("each host has one from the start")
+    }
+
+    pub(super) fn deliver_messages(&mut self) {
+        for (arrival_ms, from, to, message) in std::mem::take(&mut self.messages) {
+            let now = self.hosts[to].time(self.now_ms);
+            if !self.is_linked(from, to) {
+                continue;
+            }
+            if self.now_ms < arrival_ms.max(self.agent(to).frozen_until_ms) {
+                self.messages.push((arrival_ms, from, to, message));
+                continue;
+            }
+            match message {
+                Message::Question {
+                    life,
+                    asked_at,
+                    question,
+                } => {
+                    let status = Box::new(self.agent(to).manager.on_question(now, question));
+                    self.step(to);
+                    let answer = (
+                        self.arrival_ms(),
+                        to,
+                        from,
+                        Message::Answer {
+                            life,
+                            asked_at,
+                            status,
+                        },
+                    );
+                    self.messages.push(answer);
+                }
+                Message::Answer {
+                    life,
+                    asked_at,
+                    status,
+                } if life == self.agent(to).life => {
+                    self.agent(to).manager.on_answer(asked_at, *status);
+                    self.step(to);
+                }
+                Message::Answer { .. } => {}
+            }
+        }
+    }
+
+    pub(super) fn tick_agent(&mut self, at: usize) {
+        if self.now_ms < self.agent(at).frozen_until_ms {
+            return;
+        }
+        self.drive(at);
+        self.step(at);
+        if self.is_linked(at, SERVERS) {
+            self.tick_session(at);
+        }
+    }
+
+    fn drive(&mut self, at: usize) {
+        let (now_ms, host) = (self.now_ms, &self.hosts[at]);
+        let (now, run, is_frozen) = (
+            host.time(now_ms),
+            host.redis.run,
+            host.redis.run > 0 && !host.redis.runs(now_ms),
+        );
+        let Some((_, order)) = self
+            .agent(at)
+            .order
+            .take_if(|(due_ms, _)| *due_ms <= now_ms && !is_frozen)
+        else {
+            return;
+        };
+        let result = match std::mem::replace(&mut self.agent(at).run, run) {
+            _ if run == 0 => Err(Outage::Stopped("refused".into())),
+            known if known == run => Ok(self.carry_out(at, &order)),
+            _ => Ok(self.carry_out(at, &Order::Observe)),
+        };
+        self.agent(at).manager.on_result(now, result);
+    }
+
+    fn step(&mut self, at: usize) {
+        let (now, agent) = (self.hosts[at].time(self.now_ms), self.agent(at));
+        if let Some(Session {
+            held: Some((_, token, counts)),
+            lease,
+            ..
+        }) = &agent.session
+        {
+            agent
+                .manager
+                .on_lease(*token, if *counts { *lease } else { Time::ZERO });
+        }
+        for output in agent.manager.step(now) {
+            if !matches!(output, Output::Ask(_) | Output::Order(Order::Observe)) {
+                self.trace(|| format!("  n{at} {output:?} {:?}", self.hosts[at].redis.mode));
+            }
+            self.carry_out_output(at, now, output);
+        }
+        let agent = self.agent(at);
+        if !agent.manager.wants_session(now)
+            && let Some(session) = agent.session.take()
+        {
+            agent.manager.on_unassigned(now);
+            if self.is_linked(at, SERVERS) {
+                drop(self.apply(Command::CloseSession {
+                    session: session.key,
+                }));
+            }
+        }
+    }
+
+    fn carry_out_output(&mut self, at: usize, now: Time, output: Output) {
+        let (arrival_ms, life) = (self.arrival_ms(), self.agent(at).life);
+        let (token, report) = match output {
+            Output::Store(stored) => return self.hosts[at].stored = stored,
+            Output::Order(order) => return self.agent(at).order = Some((arrival_ms, order)),
+            Output::Ask(question) => {
+                for to in (0..HOSTS).filter(|it| *it != at) {
+                    let message = (
+                        self.arrival_ms(),
+                        at,
+                        to,
+                        Message::Question {
+                            life,
+                            asked_at: now,
+                            question,
+                        },
+                    );
+                    self.messages.push(message);
+                }
+                return;
+            }
+            Output::Report(report) => {
+                if let Some(session) = &mut self.agent(at).session {
+                    let report = ShardCommand::Report {
+                        session: session.key,
+                        reports: vec![report],
+                    };
+                    session.up.push_back((arrival_ms, Command::Shards(report)));
+                }
+                return;
+            }
+            Output::Release(token) => (token, Report::Released { position: None }),
+            Output::Decline(token) => (token, Report::Declined),
+        };
+        if let Some(session) = &mut self.agent(at).session
+            && let Some((tenure, ..)) = session.held.clone().filter(|it| it.1 == token)
+        {
+            let report = Command::Report {
+                session: session.key,
+                reports: vec![(tenure, report)],
+            };
+            session.up.push_back((arrival_ms, report));
+        }
+    }
+
+    fn open_session(&mut self, at: usize) {
+        let node = Some(NodeSpec {
+            name: self.hosts[at].name.clone(),
+            labels: [].into(),
+            weight: 1,
+            max_tenures: 0,
+            max_preparing: 0,
+            contract_min: ContractVersion(1),
+            contract_max: ContractVersion(1),
+        });
+        let Ok(Reply::SessionOpened { session: key, .. }) = self.apply(Command::OpenSession {
+            ttl_ms: TTL_MS,
+            node,
+        }) else {
+            return;
+        };
+        let (down, up) = Default::default();
+        self.agent(at).session = Some(Session {
+            key,
+            down,
+            up,
+            lease: Time::ZERO,
+            kept_alive_ms: 0,
+            held: None,
+        });
+        let host = ShardCommand::HostReplicas {
+            session: key,
+            set: set(),
+            stored: Vec::new(),
+        };
+        self.apply(Command::Shards(host)).expect("the set exists");
+    }
+
+    fn tick_session(&mut self, at: usize) {
+        let (now_ms, now) = (self.now_ms, self.hosts[at].time(self.now_ms));
+        let Some(key) = self.agent(at).session.as_ref().map(|it| it.key) else {
+            if self.agent(at).manager.wants_session(now)
+                && self.backbone.is_free(&self.hosts[at].name)
+            {
+                self.open_session(at);
+            }
+            return;
+        };
+        let (lives, agent) = (self.backbone.heard_ms.contains_key(&key), self.agent(at));
+        let Some(session) = agent.session.as_mut().filter(|_| lives) else {
+            agent.session = None;
+            return agent.manager.on_unassigned(now);
+        };
+        let command = session.up.pop_front_if(|(due_ms, _)| *due_ms <= now_ms);
+        let directive = session.down.pop_front_if(|(due_ms, _)| *due_ms <= now_ms);
+        // As in the SDK, an answer counts only once all earlier directives are known.
+        if session.down.is_empty()
+            && directive.is_none()
+            && now_ms >= session.kept_alive_ms + TTL_MS / 4
+        {
+            (session.kept_alive_ms, session.lease) =
+                (now_ms, now + Duration::from_millis(TTL_MS * 99 / 100));
+            self.backbone.heard_ms.insert(key, now_ms);
+        }
+        if let Some((_, command)) = command {
+            drop(self.apply(command));
+        }
+        if let Some((_, directive)) = directive {
+            self.agent(at).on_directive(now, directive);
+            self.step(at);
+        }
+    }
+}
+
+impl Agent {
+    fn on_directive(&mut self, now: Time, directive: Directive) {
+        let (manager, session) = (
+            &mut self.manager,
+            self.session.as_mut().expect("it came by one"),
+        );
+        let (tenure, kind) = match directive {
+            Directive::Tenure(tenure, kind) => (tenure, kind),
+            Directive::Replica(ReplicaDirective::Host(it)) => {
+                return manager.on_assignment(now, *it);
+            }
+            Directive::Replica(ReplicaDirective::Delete(it)) => {
+                return manager.on_deleted(now, it.id);
+            }
+            Directive::Replica(_) => return,
+        };
+        match (kind, session.held.as_mut().filter(|it| it.0 == tenure)) {
+            (DirectiveKind::Poll { token, .. }, _) => manager.on_poll(now, tenure, token),
+            (DirectiveKind::Activate { token, .. }, _) => {
+                session.held = Some((tenure, token, true));
+            }
+            (DirectiveKind::Drain { successor, .. }, Some(held)) => {
+                manager.on_handover(now, held.1, successor);
+            }
+            (DirectiveKind::Continue, Some(held)) => manager.on_continue(held.1),
+            (DirectiveKind::Revoke, Some(held)) => {
+                held.2 = false;
+                manager.on_revoked(now, held.1);
+            }
+            (DirectiveKind::Ended { .. }, Some(held)) => {
+                manager.on_ended(now, held.1);
+                session.held = None;
+            }
+            _ => {}
+        }
+    }
+}

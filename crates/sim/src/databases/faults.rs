@@ -1,0 +1,155 @@
+//! Faults and operators' orders. Each fault ends by itself.
+
+use quorate_coord::Command;
+use quorate_failover::Stored;
+use quorate_types::{ShardOrder, TransferMode};
+
+use super::backbone::{set, shard, spec};
+use super::redis::Redis;
+use super::{FAULTY_MS, HOSTS, SERVERS, TTL_MS, Weather, World};
+
+impl World {
+    /// Whether the set has its size, and all members replicate from a writable primary.
+    pub(super) fn is_whole(&self) -> bool {
+        let (state, members) = (&self.backbone.state, self.backbone.members());
+        let Some((primary, membership)) = self.writable().next().zip(state.membership(&shard()))
+        else {
+            return false;
+        };
+        let is_in_sync = |at: &usize| {
+            let redis = &self.hosts[*at].redis;
+            redis.runs(self.now_ms)
+                && redis.history == self.hosts[primary].redis.history
+                && (*at == primary || redis.follows(primary))
+        };
+        let in_sync = (0..HOSTS)
+            .filter(|at| members.contains(&self.hosts[*at].name))
+            .filter(is_in_sync);
+        let size = state
+            .shard_sets()
+            .next()
+            .map_or(0, |(_, it)| it.spec.replicas as usize);
+        let is_settled =
+            membership.change.is_none() && state.shard(&shard()).is_some_and(|it| !it.is_moving());
+        is_settled && members.len() == size && in_sync.count() == size
+    }
+
+    pub(super) fn inflict_faults(&mut self) {
+        if !FAULTY_MS.contains(&self.now_ms) || self.random.u8(..80) > 0 {
+            return;
+        }
+        let primary = self.writable().next();
+        let primary = primary.filter(|_| self.random.bool());
+        let at = primary.unwrap_or_else(|| self.random.usize(..HOSTS));
+        let longest_ms = self
+            .random
+            .choice([TTL_MS / 4, TTL_MS, 4 * TTL_MS])
+            .unwrap_or(TTL_MS);
+        let until_ms = self.now_ms + self.random.u64(..longest_ms);
+        let fault = match self.weather {
+            Weather::ServersAway => 0,
+            Weather::Switches => 1,
+            _ => self.random.u8(..14),
+        };
+        self.trace(|| format!("FAULT {fault} at n{at} until {until_ms}"));
+        match fault {
+            0 => self.backbone.away_until_ms = until_ms,
+            1 => self.switch(TransferMode::Handover),
+            2 => self.switch(TransferMode::Force),
+            3 => self.resize(at),
+            4 => self.cuts.extend([((at, SERVERS), until_ms)]),
+            5 | 6 => {
+                let other = self.random.usize(..HOSTS);
+                self.cuts.insert((at.min(other), at.max(other)), until_ms);
+            }
+            7 => self
+                .cuts
+                .extend((0..=SERVERS).map(|it| ((at.min(it), at.max(it)), until_ms))),
+            8 => self.restart_agent(at, until_ms),
+            9..12 => self.freeze(at, until_ms),
+            _ if self.weather == Weather::Ruinous || self.is_whole() && self.has_all_votes() => {
+                self.lose_data(at, until_ms);
+            }
+            _ => {}
+        }
+    }
+
+    fn switch(&mut self, mode: TransferMode) {
+        if self.is_linked(SERVERS, SERVERS)
+            && self
+                .apply(Command::Transfer {
+                    group: shard(),
+                    to: None,
+                    mode,
+                })
+                .is_ok()
+        {
+            self.count("switches ordered");
+        }
+    }
+
+    /// Adds the spare, or removes a node.
+    fn resize(&mut self, at: usize) {
+        if !self.is_whole() || !self.is_linked(SERVERS, SERVERS) {
+            return;
+        }
+        let members = self.backbone.members();
+        let spare = self.hosts.iter().find(|it| !members.contains(&it.name));
+        let (first, replicas) = match spare.map(|it| it.name.clone()) {
+            Some(node) => (ShardOrder::Fill { node }, HOSTS as u32),
+            None => (
+                ShardOrder::Drain {
+                    node: self.hosts[at].name.clone(),
+                },
+                HOSTS as u32 - 1,
+            ),
+        };
+        for order in [
+            first,
+            ShardOrder::Change {
+                set: set(),
+                spec: spec(replicas),
+            },
+        ] {
+            drop(self.apply(Command::SteerShards { order }));
+        }
+        self.count("sets resized");
+    }
+
+    fn freeze(&mut self, at: usize, until_ms: u64) {
+        let (host, which) = (&mut self.hosts[at], self.random.u8(..3));
+        if which != 0 {
+            host.redis.stopped_until_ms = host.redis.stopped_until_ms.max(until_ms);
+        }
+        if let Some(agent) = host.agent.as_mut().filter(|_| which != 1) {
+            agent.frozen_until_ms = agent.frozen_until_ms.max(until_ms);
+        }
+    }
+
+    /// Redis restarts: empty, from an older RDB file, or from an append-only file. Or the agent
+    /// loses its own file.
+    fn lose_data(&mut self, at: usize, until_ms: u64) {
+        self.count("databases that lose data");
+        let (old, kind) = (self.hosts[at].redis.clone(), self.random.u8(..4));
+        // A file with this history is no older than the history.
+        let oldest = old.parent.1.min(old.writes.len());
+        let writes = old.writes[..self.random.usize(oldest..=old.writes.len())].to_vec();
+        let empty = Redis {
+            stopped_until_ms: until_ms,
+            ..Redis::default()
+        };
+        self.hosts[at].redis = match kind {
+            0 if !old.is_flushed => Redis {
+                history: old.history,
+                writes,
+                ..empty
+            },
+            1 => Redis { writes, ..empty },
+            2 => {
+                self.hosts[at].stored = Stored::default();
+                return self.restart_agent(at, until_ms);
+            }
+            _ => empty,
+        };
+    }
+}

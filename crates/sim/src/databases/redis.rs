@@ -1,0 +1,217 @@
+//! A model of Redis' replication, with the fence loaded. A write takes one place of the offset.
+
+use quorate_failover::{Log, Observation, Order, Role};
+use quorate_types::Time;
+
+use super::{Weather, World};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Mode {
+    #[default]
+    Parked,
+    Primary,
+    Replica {
+        of: usize,
+        is_linked: bool,
+    },
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Redis {
+    /// 0 while it is down.
+    pub(super) run: u64,
+    /// It is down or frozen until then.
+    pub(super) stopped_until_ms: u64,
+    pub(super) mode: Mode,
+    pub(super) history: u64,
+    /// The history before its promotion, and where that ended.
+    pub(super) parent: (u64, usize),
+    pub(super) writes: Vec<u64>,
+    /// A full sync has dropped its data, but not yet its history.
+    pub(super) is_flushed: bool,
+    pub(super) deadline: Time,
+    pub(super) is_paused: bool,
+    /// Its node has left the set, and its agent has yet to park it. `WAIT` must not count it then:
+    /// docs/failover.md#what-is-not-promised.
+    pub(super) is_stray: bool,
+}
+
+impl Redis {
+    pub(super) fn takes_writes(&self, now: Time) -> bool {
+        self.run > 0 && self.mode == Mode::Primary && now < self.deadline
+    }
+
+    pub(super) fn runs(&self, now_ms: u64) -> bool {
+        self.run > 0 && now_ms >= self.stopped_until_ms
+    }
+
+    pub(super) fn serves_clients(&self, now_ms: u64) -> bool {
+        self.runs(now_ms) && !self.is_paused
+    }
+
+    pub(super) fn follows(&self, primary: usize) -> bool {
+        self.mode
+            == Mode::Replica {
+                of: primary,
+                is_linked: true,
+            }
+    }
+
+    fn can_continue(&self, replica: &Self) -> bool {
+        let offset = replica.writes.len();
+        !replica.is_flushed
+            && (replica.history == self.history && offset <= self.writes.len()
+                || replica.history == self.parent.0 && offset <= self.parent.1)
+    }
+}
+
+impl World {
+    pub(super) fn tick_redis(&mut self, at: usize) {
+        let (now, id) = (self.hosts[at].time(self.now_ms), self.last_id + 1);
+        let redis = &mut self.hosts[at].redis;
+        if self.now_ms < redis.stopped_until_ms {
+            return;
+        }
+        if redis.run == 0 {
+            redis.run = id;
+            if redis.history == 0 {
+                redis.history = id;
+            }
+            self.last_id = id;
+        }
+        match redis.mode {
+            Mode::Primary if now >= redis.deadline => redis.mode = Mode::Parked,
+            Mode::Replica { of, .. } => self.replicate(at, of),
+            _ => {}
+        }
+    }
+
+    fn replicate(&mut self, at: usize, of: usize) {
+        let (source, own) = (&self.hosts[of].redis, &self.hosts[at].redis);
+        let may_serve = matches!(
+            source.mode,
+            Mode::Primary
+                | Mode::Replica {
+                    is_linked: true,
+                    ..
+                }
+        );
+        let is_reached = self.is_linked(at, of) && source.runs(self.now_ms);
+        let is_slow = self.random.u8(..4) > 0;
+        if own.follows(of) {
+            let is_broken = source.run == 0
+                || source.history != own.history
+                || source.writes.len() < own.writes.len();
+            if is_broken || !is_reached && self.random.u8(..100) == 0 {
+                self.hosts[at].redis.mode = Mode::Replica {
+                    of,
+                    is_linked: false,
+                };
+            } else if is_reached && (!is_slow || self.weather == Weather::ServersAway) {
+                self.copy_writes(at, of);
+            }
+        } else if is_reached && may_serve && !is_slow {
+            self.sync(at, of);
+        }
+    }
+
+    fn sync(&mut self, at: usize, of: usize) {
+        let (source, own) = (self.hosts[of].redis.clone(), &mut self.hosts[at].redis);
+        let is_partial = source.can_continue(own);
+        if !is_partial && !own.is_flushed {
+            (own.writes, own.is_flushed) = (Vec::new(), true);
+            return;
+        }
+        if !is_partial {
+            own.writes = source.writes;
+        }
+        (own.history, own.is_flushed) = (source.history, false);
+        own.mode = Mode::Replica {
+            of,
+            is_linked: true,
+        };
+        self.count(if is_partial {
+            "partial syncs"
+        } else {
+            "full syncs"
+        });
+    }
+
+    /// `WAIT 1` is satisfied by any replica of the primary.
+    fn copy_writes(&mut self, at: usize, of: usize) {
+        let (source, from) = (&self.hosts[of].redis, self.hosts[at].redis.writes.len());
+        let end = self
+            .random
+            .usize(from..=source.writes.len() + 2)
+            .min(source.writes.len());
+        let writes = source.writes[from..end].to_vec();
+        // A client of an earlier primary has lost its connection.
+        let own = source.parent.1.saturating_sub(from).min(writes.len());
+        if source.mode == Mode::Primary && !self.hosts[at].redis.is_stray && own < writes.len() {
+            self.confirmed.extend(&source.writes[..end][from + own..]);
+            self.count("writes confirmed");
+        }
+        self.hosts[at].redis.writes.extend(writes);
+    }
+
+    /// Does what the driver `redis` does.
+    pub(super) fn carry_out(&mut self, at: usize, order: &Order) -> Observation {
+        let (id, now) = (self.new_id(), self.hosts[at].time(self.now_ms));
+        let attached = self
+            .hosts
+            .iter()
+            .filter(|it| it.redis.run > 0 && it.redis.follows(at))
+            .count() as u32;
+        let redis = &mut self.hosts[at].redis;
+        match (order, redis.mode) {
+            (Order::Park, _) | (Order::Follow { .. }, Mode::Primary) => {
+                (redis.mode, redis.is_paused, redis.is_stray) = (Mode::Parked, false, false);
+            }
+            (Order::Follow { address, .. }, mode) => {
+                let of = address.parse().expect("an address is a host's number");
+                if !matches!(mode, Mode::Replica { of: was, .. } if was == of) {
+                    (redis.mode, redis.is_stray) = (
+                        Mode::Replica {
+                            of,
+                            is_linked: false,
+                        },
+                        false,
+                    );
+                }
+            }
+            (Order::Lead { until, .. }, Mode::Parked) if now < *until => {
+                (redis.parent, redis.history) = ((redis.history, redis.writes.len()), id);
+                (redis.mode, redis.deadline) = (Mode::Primary, *until);
+                (redis.is_paused, redis.is_flushed, redis.is_stray) = (false, false, false);
+                self.count("promotions");
+            }
+            (Order::Lead { until, .. } | Order::Quiesce { until }, Mode::Primary) => {
+                (redis.deadline, redis.is_paused) =
+                    (*until, matches!(order, Order::Quiesce { .. }));
+            }
+            _ => {}
+        }
+        let redis = &self.hosts[at].redis;
+        Observation {
+            run: redis.run.to_string(),
+            address: at.to_string(),
+            role: match redis.mode {
+                Mode::Parked => Role::Parked,
+                Mode::Primary if matches!(order, Order::Quiesce { .. }) => Role::Quiesced,
+                Mode::Primary => Role::Primary,
+                Mode::Replica { of, is_linked } => Role::Following {
+                    address: of.to_string(),
+                    is_linked,
+                },
+            },
+            log: Log::History {
+                id: redis.history.to_string(),
+                offset: (!redis.is_flushed).then_some(redis.writes.len() as u64),
+                is_empty: redis.writes.is_empty(),
+            },
+            attached,
+            priority: 0,
+            has_fence: true,
+        }
+    }
+}
