@@ -292,10 +292,27 @@ impl State {
         let back = self
             .bid_to_return(group)
             .filter(|it| is_fresh(it.session) && self.is_spared(&it.node, group));
-        // A node that was only slow has more claim to the data than one that may be empty.
-        let is_slow = matches!(&other, Some((bid, _)) if bid.condition == Condition::Unready);
-        let back = back.filter(|it| !is_slow || it.condition > Condition::Failing);
-        back.map(|bid| (bid, Criterion::Only)).or(other)
+        let elected = back.map(|bid| (bid, Criterion::Only)).or(other.clone());
+        match &elected {
+            Some((bid, _)) if self.would_replace_good_data(group, bid) => {
+                other.filter(|(it, _)| it.condition > Condition::Unknown)
+            }
+            _ => elected,
+        }
+    }
+
+    /// Whether the last leader may be empty, while a healthy contender was only slow to prepare.
+    fn would_replace_good_data(&self, group: &Group, bid: &Bid) -> bool {
+        let is_healthy = |(session, contender): (&SessionId, &Contender)| {
+            self.admit(group, *session, contender).is_ok_and(|it| {
+                self.condition_of(&it.spec.name) == Condition::Well
+                    && self.is_unready(group, &it.spec.name)
+            })
+        };
+        self.released_by(group) == Some(bid.session)
+            && self.fails_health(&bid.node)
+            && !self.is_polled(group)
+            && group.contenders.iter().any(is_healthy)
     }
 
     fn bid_of(

@@ -53,12 +53,7 @@ impl State {
 
     pub(super) fn has_handed_over(&self, condition: &StepCondition, node: &NodeName) -> bool {
         // Until a successor leads, it may fail or lack data, and the node is needed again.
-        let may_return = |group: &Group| {
-            let can_prepare =
-                (group.cooldown(node)).is_none_or(|it| !it.strict || it.until <= self.cluster_time);
-            group.holder_last.as_ref() == Some(node)
-                && (can_prepare || group.phase == Phase::Polling)
-        };
+        let may_return = |group: &Group| group.holder_last.as_ref() == Some(node);
         match condition {
             StepCondition::Nothing => true,
             StepCondition::Drained => self.node(node).is_none_or(|it| {

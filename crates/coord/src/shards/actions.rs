@@ -254,8 +254,16 @@ impl State {
         let session = || self.node(&replica.node)?.session;
         let leads = || session().is_some_and(|it| self.by_id(id).holder() == Some(it));
         let withdraws = || matches!(self.standing_for(id, &replica.node), Some((_, true)));
+        // Until a successor leads, the last leader may have the only current copy.
+        let group = self.by_id(id);
+        let led_last =
+            !self.has_replica_set(id) && group.holder_last.as_ref() == Some(&replica.node);
+        let is_needed = led_last
+            && (group.history.last()).is_some_and(|it| it.activated_at.is_none())
+            && session().is_some();
         let may_go = || {
-            self.has_enough_without(id, shard, &replica.node)
+            !is_needed
+                && self.has_enough_without(id, shard, &replica.node)
                 && !self.is_splitting_on(id, &replica.node)
                 && !self.needed_copies(id, shard).contains(&replica.node)
         };
@@ -263,7 +271,9 @@ impl State {
             ReplicaPhase::Planned => session().map(|_| ReplicaStep::Load),
             // `Keep` undoes a withdrawal, so one of the node's own has to finish first.
             ReplicaPhase::Surplus => (may_go() && !withdraws()).then_some(ReplicaStep::Retire),
-            ReplicaPhase::Leaving if may_go() => (!leads()).then_some(ReplicaStep::Remove),
+            ReplicaPhase::Leaving if may_go() => {
+                (!leads() && !(led_last && session().is_some())).then_some(ReplicaStep::Remove)
+            }
             ReplicaPhase::Leaving => Some(ReplicaStep::Keep),
             ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => None,
         }

@@ -149,7 +149,7 @@ fn step_waits_for_a_successor_to_prepare_and_its_node_leads_again_if_none_does()
 }
 
 #[test]
-fn step_mends_the_last_leader_of_a_group_in_which_nobody_can_prepare() {
+fn step_spares_the_last_leader_of_a_group_in_which_nobody_has_prepared() {
     let mut store = Store::with_readiness();
     let [first, second] = [store.nodes[0], store.nodes[1]];
     store.start(plan(vec![vec![restart("n1")]]));
@@ -158,7 +158,7 @@ fn step_mends_the_last_leader_of_a_group_in_which_nobody_can_prepare() {
     for session in [second, first] {
         store.world.report(session, "r", Report::Failed).unwrap();
     }
-    assert_eq!(store.orders().len(), 1);
+    assert_eq!(store.orders(), []);
 }
 
 #[test]
@@ -514,4 +514,31 @@ fn empty_leader_does_not_return_ahead_of_a_successor_that_was_only_slow() {
             .advance(store.world.group("r").spec.prepare_deadline_ms);
         assert_ne!(store.world.group("r").holder(), Some(first.id));
     }
+}
+
+#[test]
+fn empty_leader_waits_for_a_successor_that_cools_down() {
+    let mut store = Store::with_readiness();
+    let [first, second] = [store.nodes[0], store.nodes[1]];
+    done(&store.world.apply(transfer_r(None)));
+    store.world.release(first, "r", None);
+    store.set_health(0, NodeHealth::Failing("empty".into()));
+    store.world.report_done(second, "r", Report::Failed);
+    store.world.check("r", Phase::Vacant, None);
+    store.world.advance(5_000);
+    store.world.check("r", Phase::Preparing, Some(second));
+}
+
+#[test]
+fn successor_that_exits_while_it_prepares_has_failed() {
+    let mut store = Store::with_readiness();
+    let [first, session] = [store.nodes[0], store.nodes[1]];
+    done(&store.world.apply(transfer_r(None)));
+    store.world.release(first, "r", None);
+    done(&store.world.apply(Command::CloseSession { session }));
+    store.world.report_done(first, "r", ready());
+    let again = store.world.open("n2");
+    store.world.contend(again, "r");
+    store.world.advance(30_000);
+    store.world.check("r", Phase::Active, Some(first));
 }
