@@ -313,10 +313,10 @@ fn primary_goes_on_by_promises_until_its_followers_agents_are_gone() {
         text.contains("quorate_database_on_promises{set=\"db\"} 1")
             .then_some(())
     });
-    assert!(
-        set.cli(set.nodes[1].sentinel, &["sentinel", "ckquorum", "db"])
-            .starts_with("NOQUORUM")
-    );
+    let check = || set.cli(set.nodes[1].sentinel, &["sentinel", "ckquorum", "db"]);
+    eventually("no quorum", || {
+        check().starts_with("NOQUORUM").then_some(())
+    });
     assert_eq!(set.wait_primary(usize::MAX), 0);
     (set.nodes[1].agent, set.nodes[2].agent) = (None, None);
     eventually("writes stop", || {

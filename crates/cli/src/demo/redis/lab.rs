@@ -17,13 +17,15 @@ use serde::Serialize;
 
 use super::network::{Host, Network};
 use super::witness::{call, field};
-use crate::commands::ports::free_ports;
+use crate::commands::ports::free_ports_in;
 use crate::demo::cluster::{Cluster, SERVERS};
 
 pub(super) const NODES: usize = 3;
 pub(super) const SET: &str = "demo";
 /// Quorate's TTL, and Sentinel's detection time.
 const TTL_MS: u64 = 2_000;
+/// Apart from those of servers, which might take the port of a Redis that is down.
+const PORTS: std::ops::Range<u64> = 7_000..12_000;
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 pub(super) struct Programs {
@@ -97,7 +99,7 @@ impl Lab {
             children: BTreeMap::new(),
             backbone: None,
         };
-        for (at, ports) in free_ports(2 * NODES)?.chunks(2).enumerate() {
+        for (at, ports) in free_ports_in(&PORTS, 2 * NODES)?.chunks(2).enumerate() {
             let mut expose = async |direct| {
                 anyhow::Ok(Port {
                     direct,
