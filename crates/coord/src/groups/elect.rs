@@ -301,7 +301,7 @@ impl State {
         }
     }
 
-    /// Whether the last leader may be empty, while a healthy contender was only slow to prepare.
+    /// Whether a node may be empty, while a healthy contender was only slow to prepare.
     fn would_replace_good_data(&self, group: &Group, bid: &Bid) -> bool {
         let is_healthy = |(session, contender): (&SessionId, &Contender)| {
             self.admit(group, *session, contender).is_ok_and(|it| {
@@ -309,8 +309,7 @@ impl State {
                     && self.is_unready(group, &it.spec.name)
             })
         };
-        self.released_by(group) == Some(bid.session)
-            && self.fails_health(&bid.node)
+        self.fails_health(&bid.node)
             && !self.is_polled(group)
             && group.contenders.iter().any(is_healthy)
     }

@@ -542,3 +542,16 @@ fn successor_that_exits_while_it_prepares_has_failed() {
     store.world.advance(30_000);
     store.world.check("r", Phase::Active, Some(first));
 }
+
+#[test]
+fn unhealthy_node_is_not_elected_while_a_healthy_one_cools_down() {
+    let mut store = Store::with_readiness();
+    let second = store.nodes[1];
+    store.world.contend(store.nodes[2], "r");
+    store.set_health(2, NodeHealth::Failing("empty".into()));
+    store.world.expire(&store.nodes[..1]);
+    store.world.report_done(second, "r", Report::Failed);
+    store.world.check("r", Phase::Vacant, None);
+    store.world.advance(5_000);
+    store.world.check("r", Phase::Preparing, Some(second));
+}
