@@ -169,6 +169,8 @@ impl Manager {
             self.stored.join_shard(assignment.shard.id);
             self.stopped = FencingToken::ZERO;
             self.peers.clear();
+            // What was said about a deleted set of this name must not found the new one.
+            self.wishes.is_first_primary = false;
         }
         if let Some(leader) = &assignment.leader {
             self.raise_fence(leader.token);
@@ -190,7 +192,8 @@ impl Manager {
         }
     }
 
-    /// The replica set exists, and this is what its operator wants.
+    /// The replica set exists, and this is what its operator wants. Read it anew after each
+    /// assignment.
     pub fn on_settings(&mut self, is_first_primary: bool, is_paused: bool) {
         self.wishes.is_unfounded = false;
         self.wishes.is_first_primary = is_first_primary;

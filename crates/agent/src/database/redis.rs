@@ -22,6 +22,26 @@ pub(super) struct Redis {
     config: RedisConfig,
     server: Option<Server>,
     clients: Clients,
+    /// The process that last answered, if the agent can see it.
+    pid: Option<u32>,
+    /// The run of the last observation, which orders are made for.
+    run: String,
+}
+
+/// Whether a server with this process id runs on this host.
+fn is_running(pid: u32) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    stat.rsplit_once(") ").is_some_and(|(name, rest)| {
+        (name.contains("redis") || name.contains("valkey")) && !rest.starts_with(['Z', 'X'])
+    })
+}
+
+/// Unlike a failed read of `/proc`, this is proof.
+fn has_ended(pid: u32) -> bool {
+    match std::fs::read_to_string(format!("/proc/{pid}/stat")) {
+        Ok(_) => !is_running(pid),
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
+    }
 }
 
 /// What was done to the server's clients.
@@ -36,6 +56,7 @@ struct Clients {
 struct Server {
     connection: Connection,
     run: String,
+    pid: Option<u32>,
     /// A reading of the module's clock, and a later one of ours. `None` without the module.
     clocks: Option<(i64, Time)>,
     settings: BTreeMap<String, String>,
@@ -103,6 +124,11 @@ impl Server {
         let mut server = Self {
             connection,
             run: info.text("run_id").into(),
+            pid: info
+                .text("process_id")
+                .parse()
+                .ok()
+                .filter(|it| is_running(*it)),
             clocks: None,
             settings: BTreeMap::new(),
             settings_at: Time::ZERO,
@@ -205,6 +231,15 @@ impl Server {
         })
     }
 
+    /// A server that cannot save refuses writes, and `PING` too.
+    async fn check_disk(&mut self) -> io::Result<()> {
+        match self.connection.call(&["PING"]).await {
+            // So says a replica that serves no stale data.
+            Err(error) if !error.to_string().contains("MASTERDOWN") => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     async fn close_clients(&mut self) -> io::Result<()> {
         for kind in ["normal", "pubsub"] {
             self.connection
@@ -296,6 +331,8 @@ impl Redis {
             config,
             server: None,
             clients: Clients::default(),
+            pid: None,
+            run: String::new(),
         }
     }
 
@@ -305,7 +342,10 @@ impl Redis {
         result.map_err(|error| {
             let why = format!("Redis at {}: {error}", self.config.address);
             match error.kind() {
-                io::ErrorKind::ConnectionRefused => Outage::Stopped(why),
+                // A proxy or a firewall can refuse for a server that lives.
+                io::ErrorKind::ConnectionRefused if self.pid.is_some_and(has_ended) => {
+                    Outage::Stopped(why)
+                }
                 _ => Outage::Unknown(why),
             }
         })
@@ -318,8 +358,8 @@ impl Redis {
                 result => return result,
             }
         }
-        // The order was made for the run that was last observed, and this may be another.
         let server = Server::open(&self.config).await?;
+        self.pid = server.pid;
         self.use_server(server, &Order::Observe).await
     }
 
@@ -328,6 +368,17 @@ impl Redis {
         let (address, clients) = (&self.config.address, &mut self.clients);
         let result: io::Result<Observation> = async {
             let mut seen = server.observe(address).await?;
+            let order = if server.run == self.run {
+                order
+            } else {
+                &Order::Observe
+            };
+            if let Err(error) = server.check_disk().await {
+                if *order == Order::Park {
+                    server.carry_out(order, &seen.role, clients).await?;
+                }
+                return Err(error);
+            }
             if server.carry_out(order, &seen.role, clients).await? {
                 seen = server.observe(address).await?;
             }
@@ -338,6 +389,9 @@ impl Redis {
             Ok(seen)
         }
         .await;
+        if let Ok(seen) = &result {
+            self.run.clone_from(&seen.run);
+        }
         if !result
             .as_ref()
             .is_err_and(|it| it.kind() != io::ErrorKind::Other)

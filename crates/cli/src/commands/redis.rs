@@ -249,6 +249,22 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
     let primary = set.node(&args.primary)?;
     let spec = new_spec(&primary, args.replicas, args.wait_replicas)?;
     check_agent(&client, &primary).await?;
+    let agents = client.list_operations(None).await?.agents;
+    let suffix = node_of("", set.name.as_str());
+    let count = agents
+        .iter()
+        .filter(|it| it.node.as_str().ends_with(&suffix))
+        .count();
+    if count > args.replicas as usize {
+        // The servers would choose among them, and might leave the primary out.
+        let message = format!(
+            "{count} agents have a database `{}`, but --replicas is {}",
+            set.name, args.replicas
+        );
+        return Err(Failure::usage(message)
+            .with_hint(format!("give --replicas {count}, or stop the others"))
+            .into());
+    }
     let what = format!(
         "create `{}` with the data of {primary}, which replaces that of all others",
         set.name
@@ -264,8 +280,8 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
         all.iter().filter(|(_, it)| is_member(*it)).count() >= args.replicas as usize
             && all.iter().any(|(_, it)| *it == ReplicaStatus::Leads)
     };
-    set.wait(context, "not all replicas have joined", is_whole)
-        .await?;
+    let late = "not all replicas have joined; `quorate op agents` says why. If the primary is the wrong one and was not elected, run `quorate shards delete` and begin again";
+    set.wait(context, late, is_whole).await?;
     context.done(&done, &format!("`{0}` is under Quorate; `quorate redis status {0}` shows when its replicas are in sync", set.name))
 }
 
@@ -391,7 +407,7 @@ async fn remove(context: &Context, args: &NodeArgs) -> anyhow::Result<u8> {
     )
     .await?;
     let said = format!(
-        "{node} has left `{}`; stop its agent and its Redis",
+        "{node} has left `{}`; stop its agent and its Redis, and run `quorate op forget {node}`",
         set.name
     );
     context.done(

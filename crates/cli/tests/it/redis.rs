@@ -550,7 +550,7 @@ fn failover_works_with_tls_and_acl_users_on_all_ports() {
         let more = format!(
             "port 0\ntls-port {port}\ntls-ca-cert-file {ca}\ntls-cert-file {cert}\ntls-key-file {key}\ntls-replication yes\n\
              user default off\nuser q on >secret ~* +@all\nmasteruser q\nmasterauth secret\n\
-             user agent on >secret +info +config|get +replicaof +client|kill +client|pause +client|unpause +quorate.fence\n"
+             user agent on >secret +ping +info +config|get +replicaof +client|kill +client|pause +client|unpause +quorate.fence\n"
         );
         set.configure_redis(n, &(module() + &more));
         let redis = format!(
@@ -636,4 +636,53 @@ fn agent_leaves_a_foreign_primary_alone_and_refuses_wrong_files() {
         check.args(["agent", "--check-config", "--config", "agent.toml"]);
         run(check.current_dir(&set.nodes[0].home).stdin(Stdio::null())).fails(2, why);
     }
+}
+
+#[test]
+fn primary_that_cannot_save_is_replaced() {
+    if !has_redis() {
+        return;
+    }
+    let set = Set::started(3);
+    let file = set.nodes[0].home.join("dump.rdb");
+    std::fs::create_dir(file).unwrap();
+    set.redis(0, &["config", "set", "save", "3600 1"]);
+    set.redis(0, &["bgsave"]);
+    assert_eq!(set.redis(set.wait_primary(0), &["get", "first"]), "1");
+}
+
+#[test]
+fn set_that_is_created_again_begins_with_its_new_first_primary() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    set.cluster.run(&["shards", "delete", "db", "--yes"]).ok();
+    set.start_redis(1);
+    set.run(&["create", "db", "--primary", "n1", "--replicas", "2"])
+        .fails(2, "3 agents");
+    set.run(&["create", "db", "--primary", "n1"]).ok();
+    assert_eq!(set.wait_well(), 1);
+}
+
+#[test]
+fn only_replica_is_replaced_after_its_host_is_lost() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    for n in 0..3 {
+        if n == 2 {
+            set.run(&["create", "db", "--primary", "n0", "--replicas", "2"])
+                .ok();
+            set.write(set.wait_well(), "first");
+            (set.nodes[1].agent, set.nodes[1].redis) = (None, None);
+        }
+        set.start_redis(n);
+        set.start_agent(n);
+    }
+    set.run(&["add", "db", "n2"]).ok();
+    set.run(&["remove", "db", "n1"]).ok();
+    set.wait_well();
+    assert_eq!(set.redis(2, &["get", "first"]), "1");
 }

@@ -237,6 +237,8 @@ impl Manager {
         let lead = self.lead.as_ref().expect("the caller has checked it");
         // A peer's longer TTL must not delay a failover.
         let until = self.safe_until().min(now + self.settings.ttl);
+        // Nor must deadlines that a failing database was given after its last good answer.
+        let until = until.min(self.silent_at().unwrap_or_default());
         let token = lead.token;
         match lead.handover.as_ref().and_then(|it| it.quiesced_at) {
             _ if now >= until => Order::Park,
@@ -403,7 +405,18 @@ impl Manager {
             let position = self.position(now).filter(|it| it.token == token);
             transition.barrier = position.map(|it| (it, now));
         }
-        let needed = (next.acks as usize).min(next.members.len().saturating_sub(1));
+        // A poll of a set that only grows still hears a member that has each confirmed write. Its
+        // newcomer may be the only live follower, and cannot replicate before this.
+        let set = &assignment.set;
+        let only_grows = set.members.len() > set.acks as usize
+            && next.acks == set.acks
+            && set.members.iter().all(|it| next.members.contains(it));
+        let others = if only_grows {
+            0
+        } else {
+            next.members.len().saturating_sub(1)
+        };
+        let needed = (next.acks as usize).min(others);
         let is_reached = transition.barrier.is_some_and(|(barrier, since)| {
             followers(since)
                 .filter(|it| it.position >= Some(barrier))

@@ -70,7 +70,9 @@ impl Manager {
             return Some((seen.it.address.clone(), self.safe_until()));
         }
         // Before a takeover, clients are sent where the replication goes.
-        let is_taken_over = !self.wishes.is_unfounded || self.stored.is_managed;
+        let has_no_members =
+            (self.hosting.assignment.as_ref()).is_some_and(|it| it.set.members.is_empty());
+        let is_taken_over = self.stored.is_managed || !(self.wishes.is_unfounded || has_no_members);
         let address = match &self.current(now).filter(|_| !is_taken_over)?.it.role {
             Role::Primary if seen.it.attached > 0 => &seen.it.address,
             Role::Following { address, is_linked } if *is_linked => address,

@@ -51,8 +51,7 @@ impl World {
             interval: Duration::from_millis(30),
             seed: life,
         };
-        let mut manager = Manager::new(settings, host.stored.clone(), host.time(start_ms));
-        manager.on_settings(at == 0, false);
+        let manager = Manager::new(settings, host.stored.clone(), host.time(start_ms));
         host.agent = Some(Agent {
             life,
             frozen_until_ms: start_ms,
@@ -175,6 +174,7 @@ impl World {
                 .manager
                 .on_lease(*token, if *counts { *lease } else { Time::ZERO });
         }
+        agent.manager.on_settings(at == 0, false);
         for output in agent.manager.step(now) {
             if !matches!(output, Output::Ask(_) | Output::Order(Order::Observe)) {
                 self.trace(|| format!("  n{at} {output:?} {:?}", self.hosts[at].redis.mode));
