@@ -272,7 +272,7 @@ impl State {
             // `Keep` undoes a withdrawal, so one of the node's own has to finish first.
             ReplicaPhase::Surplus => (may_go() && !withdraws()).then_some(ReplicaStep::Retire),
             ReplicaPhase::Leaving if may_go() => {
-                (!leads() && !(led_last && session().is_some())).then_some(ReplicaStep::Remove)
+                (!(leads() || led_last && session().is_some())).then_some(ReplicaStep::Remove)
             }
             ReplicaPhase::Leaving => Some(ReplicaStep::Keep),
             ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => None,
