@@ -72,9 +72,6 @@ impl State {
     /// successor must be well.
     fn may_succeed(&self, group: &Group, from: &NodeName, successor: &Bid) -> bool {
         let node = &successor.node;
-        if successor.condition == Condition::Unready {
-            return false;
-        }
         if !self.knows_agent(node) || self.can_stand_in(node) {
             return true;
         }
@@ -87,7 +84,10 @@ impl State {
         let mut bids = self.bids(group, group.is_prepared_for(), group.holder());
         let from = group.tenure.as_ref().and_then(|it| it.node.as_ref());
         if let Some(from) = from.filter(|_| !group.holder_withdraws()) {
-            bids.retain(|bid| self.may_succeed(group, from, bid));
+            // Once chosen, an unready successor is no reason to pass over the other contenders.
+            bids.retain(|bid| {
+                bid.condition != Condition::Unready && self.may_succeed(group, from, bid)
+            });
         }
         best(bids, &group.key.name).map(|(bid, _)| bid)
     }

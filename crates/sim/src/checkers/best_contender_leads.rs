@@ -36,17 +36,23 @@ pub(crate) fn surely_eligible<'a>(
 }
 
 /// Like [`surely_eligible`], but not a session that a step may have killed. Nor, where agents
-/// run, a node that has failed to prepare. Both go last.
+/// run, a node that has lately failed to prepare. Both go last.
 pub(super) fn surely_electable<'a>(
     state: &'a State,
     history: &StepHistory,
     group: &Group,
     session: SessionId,
 ) -> Option<&'a Node> {
+    // The period is that of docs/agent.md#health.
+    let round_ms = group.spec.prepare_deadline_ms * group.contenders.len() as u64;
+    let period_ms = round_ms.max(group.spec.cooldown_max_ms);
     let has_failed = |node: &Node| {
-        let mut cooldowns = group.cooldowns.iter();
+        let mut cooldowns = group
+            .cooldowns
+            .iter()
+            .filter(|it| it.node == node.spec.name);
         state.known_agents().next().is_some()
-            && cooldowns.any(|it| it.strict && it.node == node.spec.name)
+            && cooldowns.any(|it| it.strict && state.cluster_time() < it.until.plus_ms(period_ms))
     };
     surely_eligible(state, group, session)
         .filter(|node| !history.may_have_killed(node) && !has_failed(node))
