@@ -28,19 +28,13 @@ pub(super) struct Redis {
     run: String,
 }
 
-/// Whether a server with this process id runs on this host.
-fn is_running(pid: u32) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(name, rest)| {
-        (name.contains("redis") || name.contains("valkey")) && !rest.starts_with(['Z', 'X'])
-    })
-}
-
-/// Unlike a failed read of `/proc`, this is proof.
-fn has_ended(pid: u32) -> bool {
+/// Whether a Redis or Valkey process with this id runs here. `None` if `/proc` is unreadable.
+fn is_running(pid: u32) -> Option<bool> {
     match std::fs::read_to_string(format!("/proc/{pid}/stat")) {
-        Ok(_) => !is_running(pid),
-        Err(error) => error.kind() == io::ErrorKind::NotFound,
+        Ok(stat) => stat.rsplit_once(") ").map(|(name, rest)| {
+            (name.contains("redis") || name.contains("valkey")) && !rest.starts_with(['Z', 'X'])
+        }),
+        Err(error) => (error.kind() == io::ErrorKind::NotFound).then_some(false),
     }
 }
 
@@ -128,7 +122,7 @@ impl Server {
                 .text("process_id")
                 .parse()
                 .ok()
-                .filter(|it| is_running(*it)),
+                .filter(|it| is_running(*it) == Some(true)),
             clocks: None,
             settings: BTreeMap::new(),
             settings_at: Time::ZERO,
@@ -343,7 +337,9 @@ impl Redis {
             let why = format!("Redis at {}: {error}", self.config.address);
             match error.kind() {
                 // A proxy or a firewall can refuse for a server that lives.
-                io::ErrorKind::ConnectionRefused if self.pid.is_some_and(has_ended) => {
+                io::ErrorKind::ConnectionRefused
+                    if self.pid.and_then(is_running) == Some(false) =>
+                {
                     Outage::Stopped(why)
                 }
                 _ => Outage::Unknown(why),
