@@ -65,6 +65,13 @@ pub fn text_of(frame: &Frame) -> String {
     }
 }
 
+/// The value of a field in the reply to `INFO`.
+#[must_use]
+pub fn info_field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
+    info.lines()
+        .find_map(|it| it.strip_prefix(name)?.strip_prefix(':'))
+}
+
 fn invalid(why: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why.into())
 }

@@ -64,8 +64,8 @@ struct Database {
     order: Option<(Order, Time)>,
     is_busy: bool,
     seen: Option<Seen>,
-    /// Why the last finished order failed, and when it was given.
-    outage: Option<(Outage, Time)>,
+    /// Why the last finished order failed.
+    outage: Option<Outage>,
 }
 
 #[derive(Debug)]
@@ -232,7 +232,7 @@ impl Manager {
                     at: now,
                 });
             }
-            Err(outage) => self.database.outage = Some((outage, ordered_at)),
+            Err(outage) => self.database.outage = Some(outage),
         }
     }
 
@@ -291,7 +291,7 @@ impl Manager {
     }
 
     fn is_down(&self, now: Time) -> bool {
-        matches!(self.database.outage, Some((Outage::Stopped(_), _)))
+        matches!(self.database.outage, Some(Outage::Stopped(_)))
             || self.silent_at().is_none_or(|at| now >= at)
     }
 

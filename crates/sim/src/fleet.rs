@@ -10,17 +10,16 @@ mod operator;
 use std::collections::{BTreeMap, VecDeque};
 
 use fastrand::Rng;
-use quorate_coord::{
-    Command, Envelope, FEATURE_LEVEL_MAX, Group, Outcome, PlanInput, RequestKey, State,
-};
+use quorate_coord::{Command, FEATURE_LEVEL_MAX, Group, Outcome, PlanInput, State};
 use quorate_types::{
-    ClusterTime, ContractVersion, ElectionPolicy, GroupName, GroupSpec, OperationNumber, Principal,
-    SessionId, SessionKey, Term, TraceId, WallTime,
+    ClusterTime, ElectionPolicy, GroupName, GroupSpec, OperationNumber, SessionId, SessionKey,
+    Term, WallTime,
 };
 
 use self::host::Host;
 use self::operator::Ordered;
 use crate::checkers::{Verdict, Violation};
+use crate::small_backbone::envelope;
 use crate::stores::Counts;
 
 const TICK_MS: u64 = 100;
@@ -197,15 +196,7 @@ impl World {
     }
 
     fn apply(&mut self, command: Command) -> Outcome {
-        let envelope = Envelope {
-            principal: Principal::new("sim").expect("a valid name"),
-            request: RequestKey::Unkeyed,
-            trace: TraceId::default(),
-            wall: WallTime(self.now_ms),
-            cluster_time: ClusterTime(self.now_ms),
-            contract: ContractVersion(1),
-            command,
-        };
+        let envelope = envelope(self.now_ms, ClusterTime(self.now_ms), command);
         let index = self.state.applied().0.next();
         let outcome = self.state.apply(index, Term(1), &envelope, &mut Vec::new());
         if envelope.command != Command::Advance {

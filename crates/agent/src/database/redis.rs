@@ -8,7 +8,7 @@ use quorate_client::{Time, boot_time};
 use quorate_failover::{Log, Observation, Order, Outage, Role};
 
 use super::config::RedisConfig;
-use crate::resp::{Connection, Frame, join_address, split_address, text_of};
+use crate::resp::{Connection, Frame, info_field, join_address, split_address, text_of};
 
 /// After this the connection is replaced. A hung server runs what is left on the old one before it
 /// answers on the new one, so no order overtakes another.
@@ -61,8 +61,7 @@ struct Info(String);
 
 impl Info {
     fn text(&self, name: &str) -> &str {
-        let value = |line| str::strip_prefix(str::strip_prefix(line, name)?, ':');
-        self.0.lines().find_map(value).unwrap_or_default()
+        info_field(&self.0, name).unwrap_or_default()
     }
 
     fn number(&self, name: &str) -> io::Result<u64> {

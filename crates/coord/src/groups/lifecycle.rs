@@ -217,7 +217,8 @@ impl State {
         self.note_voters(id);
         self.note_release(id, cause);
         let orders_lapse = self.has_planners();
-        let closing_fails = self.has_planners() && self.has_agents(self.by_id(id));
+        let closing_fails =
+            cause == Cause::Closed && self.has_planners() && self.has_agents(self.by_id(id));
         let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);
@@ -249,7 +250,7 @@ impl State {
             if let Some(node) = &tenure.node {
                 judge(group, node, &tenure, now, cause);
                 // A service that exits because it cannot prepare may do so in good order.
-                if closing_fails && cause == Cause::Closed && tenure.activated_at.is_none() {
+                if closing_fails && tenure.activated_at.is_none() {
                     strike(group, node, now, true);
                 }
                 // An order overrides the cool-down, so its node would be elected for ever.

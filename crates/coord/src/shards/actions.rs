@@ -256,11 +256,11 @@ impl State {
         let withdraws = || matches!(self.standing_for(id, &replica.node), Some((_, true)));
         // Until a successor leads, the last leader may have the only current copy.
         let group = self.by_id(id);
-        let led_last =
-            !self.has_replica_set(id) && group.holder_last.as_ref() == Some(&replica.node);
-        let is_needed = led_last
-            && (group.history.last()).is_some_and(|it| it.activated_at.is_none())
+        let led_last = !self.has_replica_set(id)
+            && group.holder_last.as_ref() == Some(&replica.node)
             && session().is_some();
+        let is_needed =
+            led_last && (group.history.last()).is_some_and(|it| it.activated_at.is_none());
         let may_go = || {
             !is_needed
                 && self.has_enough_without(id, shard, &replica.node)
@@ -272,7 +272,7 @@ impl State {
             // `Keep` undoes a withdrawal, so one of the node's own has to finish first.
             ReplicaPhase::Surplus => (may_go() && !withdraws()).then_some(ReplicaStep::Retire),
             ReplicaPhase::Leaving if may_go() => {
-                (!(leads() || led_last && session().is_some())).then_some(ReplicaStep::Remove)
+                (!leads() && !led_last).then_some(ReplicaStep::Remove)
             }
             ReplicaPhase::Leaving => Some(ReplicaStep::Keep),
             ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => None,

@@ -314,7 +314,7 @@ impl Manager {
         let is_stopped = seen
             .as_ref()
             .is_some_and(|it| it.ordered_at >= stopping.since && !it.it.role.may_take_writes());
-        let is_dead = matches!(outage, Some((Outage::Stopped(_), _))) && !self.database.is_busy;
+        let is_dead = matches!(outage, Some(Outage::Stopped(_))) && !self.database.is_busy;
         if is_stopped || is_dead || stopping.fenced_at.is_some_and(|at| now >= at) {
             let token = stopping.token;
             self.stopping = None;

@@ -41,7 +41,7 @@ impl Manager {
     pub(super) fn problem(&self, now: Time) -> Option<String> {
         let seen = match (&self.database.seen, &self.database.outage) {
             (Some(seen), _) if !self.is_down(now) => &seen.it,
-            (_, Some((Outage::Stopped(why) | Outage::Unknown(why), _))) => {
+            (_, Some(Outage::Stopped(why) | Outage::Unknown(why))) => {
                 return Some(why.clone());
             }
             _ => return Some("the database does not answer".into()),

@@ -2,18 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use quorate_coord::{
-    Command, Envelope, Event, FEATURE_LEVEL_MAX, Outcome, PlanInput, RequestKey, State,
-};
+use quorate_coord::{Command, Event, FEATURE_LEVEL_MAX, Outcome, PlanInput, State};
 use quorate_types::{
-    ClusterTime, ContractVersion, ElectionPolicy, GroupName, NodeName, Phase, Principal, Revision,
-    SessionKey, ShardSpec, TenureId, Term, TraceId, WallTime,
+    ClusterTime, ElectionPolicy, GroupName, NodeName, Phase, Revision, SessionKey, ShardSpec,
+    TenureId,
 };
 
 use super::agent::Directive;
 use super::{HOSTS, TTL_MS, World};
+use crate::small_backbone::{TERM, envelope, take_expired};
 
-const TERM: Term = Term(1);
 /// How long a server waits out a lease.
 const WAIT_MS: u64 = TTL_MS + TTL_MS / 50;
 
@@ -99,15 +97,7 @@ impl World {
 
     /// Commits a command, and sends its directives.
     pub(super) fn apply(&mut self, command: Command) -> Outcome {
-        let envelope = Envelope {
-            principal: Principal::new("sim").expect("a valid name"),
-            request: RequestKey::Unkeyed,
-            trace: TraceId::default(),
-            wall: WallTime(self.now_ms),
-            cluster_time: ClusterTime(self.now_ms),
-            contract: ContractVersion(1),
-            command,
-        };
+        let envelope = envelope(self.now_ms, ClusterTime(self.now_ms), command);
         let (before, state, mut events) = (
             self.backbone.members(),
             &mut self.backbone.state,
@@ -168,30 +158,15 @@ impl World {
                 .chain(backbone.revoked_ms.values_mut()))
             .for_each(|it| *it = now_ms);
         }
-        let silent = backbone
-            .heard_ms
-            .extract_if(.., |_, at| *at + WAIT_MS <= now_ms);
-        let sessions: Vec<_> = silent.map(|(session, _)| session).collect();
-        let waited = backbone
-            .revoked_ms
-            .extract_if(.., |_, at| *at + WAIT_MS <= now_ms);
-        let tenures: Vec<_> = waited.map(|(tenure, _)| tenure).collect();
+        let mut commands = take_expired(&mut backbone.heard_ms, &mut backbone.revoked_ms, |at| {
+            at + WAIT_MS <= now_ms
+        });
         let is_due = [backbone.state.next_deadline(), backbone.planned.1]
             .iter()
             .flatten()
             .any(|at| at.0 <= now_ms);
-        let commands = [
-            (!sessions.is_empty()).then_some(Command::ExpireSessions {
-                term: TERM,
-                sessions,
-            }),
-            (!tenures.is_empty()).then_some(Command::VacateTenures {
-                term: TERM,
-                tenures,
-            }),
-            is_due.then_some(Command::Advance),
-        ];
-        for command in commands.into_iter().flatten() {
+        commands.extend(is_due.then_some(Command::Advance));
+        for command in commands {
             self.apply(command).expect("the leader's own command");
         }
         if is_due || self.backbone.planned.0 != self.backbone.state.revision() {

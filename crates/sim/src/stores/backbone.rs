@@ -3,19 +3,18 @@
 use std::collections::BTreeMap;
 
 use quorate_coord::{
-    Command, Envelope, Event as Applied, FEATURE_LEVEL_MAX, Outcome, PlanInput, Reply, RequestKey,
-    Restore, SetStep, ShardAction, ShardCommand, State,
+    Command, Event as Applied, FEATURE_LEVEL_MAX, Outcome, PlanInput, Reply, Restore, SetStep,
+    ShardAction, ShardCommand, State,
 };
 use quorate_types::{
-    ClusterTime, ContractVersion, DriftBound, Phase, Principal, Revision, SessionKey, SetChange,
-    Slots, TenureId, Term, TraceId, WallTime,
+    ClusterTime, DriftBound, Phase, Revision, SessionKey, SetChange, Slots, TenureId,
 };
 
 use super::node::Message;
 use super::{Event, TTL_MS, World};
 use crate::checkers::{Verdict, Violation};
+use crate::small_backbone::{TERM, envelope, take_expired};
 
-const TERM: Term = Term(1);
 /// How long a server waits out a lease.
 const WAIT_MS: u64 = TTL_MS + TTL_MS / 50;
 
@@ -53,15 +52,7 @@ impl World {
 
     /// Commits a command, and sends its directives.
     pub(super) fn apply(&mut self, command: Command) -> Outcome {
-        let envelope = Envelope {
-            principal: Principal::new("sim").expect("a valid name"),
-            request: RequestKey::Unkeyed,
-            trace: TraceId::default(),
-            wall: WallTime(self.now_ms),
-            cluster_time: self.cluster_time(),
-            contract: ContractVersion(1),
-            command,
-        };
+        let envelope = envelope(self.now_ms, self.cluster_time(), command);
         let (before, mut events) = (self.backbone.state.clone(), Vec::new());
         let state = &mut self.backbone.state;
         let outcome = state.apply(state.applied().0.next(), TERM, &envelope, &mut events);
@@ -212,24 +203,15 @@ impl World {
 
     pub(super) fn on_backbone_tick(&mut self) {
         let now_ms = self.now_ms;
-        let silent = (self.backbone.heard_ms).extract_if(.., |_, at| *at + WAIT_MS <= now_ms);
-        let sessions: Vec<_> = silent.map(|(session, _)| session).collect();
-        let waited = (self.backbone.revoked_ms).extract_if(.., |_, at| *at + WAIT_MS <= now_ms);
-        let tenures: Vec<_> = waited.map(|(tenure, _)| tenure).collect();
+        let mut commands = take_expired(
+            &mut self.backbone.heard_ms,
+            &mut self.backbone.revoked_ms,
+            |at| at + WAIT_MS <= now_ms,
+        );
         let is_due = |at: Option<ClusterTime>| at.is_some_and(|at| at <= self.cluster_time());
         let is_due = is_due(self.backbone.state.next_deadline()) || is_due(self.backbone.planned.1);
-        let commands = [
-            (!sessions.is_empty()).then_some(Command::ExpireSessions {
-                term: TERM,
-                sessions,
-            }),
-            (!tenures.is_empty()).then_some(Command::VacateTenures {
-                term: TERM,
-                tenures,
-            }),
-            is_due.then_some(Command::Advance),
-        ];
-        for command in commands.into_iter().flatten() {
+        commands.extend(is_due.then_some(Command::Advance));
+        for command in commands {
             self.apply(command).expect("the leader's own command");
         }
         if is_due || self.backbone.planned.0 != self.backbone.state.revision() {

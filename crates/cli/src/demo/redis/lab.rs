@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 use quorate_agent::database::node_of;
 use quorate_agent::process;
-use quorate_agent::resp::{Frame, text_of};
+use quorate_agent::resp::{Frame, info_field, text_of};
 use quorate_client::{Client, ClientOptions, GroupName, NodeName};
 use quorate_types::ReplicaId;
 use rustix::process::{Signal, kill_process};
 use serde::Serialize;
 
 use super::network::{Host, Network};
-use super::witness::{call, field};
+use super::witness::call;
 use crate::commands::ports::free_ports_in;
 use crate::demo::cluster::{Cluster, SERVERS};
 
@@ -327,8 +327,8 @@ impl Lab {
                     .await
                     .ok()?,
             );
-            histories.push(field(&info, "master_replid")?.to_owned());
-            match field(&info, "master_link_status") {
+            histories.push(info_field(&info, "master_replid")?.to_owned());
+            match info_field(&info, "master_link_status") {
                 None => primaries.push(at),
                 Some(link) => (link == "up").then_some(())?,
             }

@@ -4,13 +4,13 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use quorate_agent::resp::text_of;
+use quorate_agent::resp::{info_field, text_of};
 use rustix::process::Signal;
 
 use super::events::until_served;
 use super::lab::{Lab, Manager, NODES, Part, Programs};
 use super::network::Host;
-use super::witness::{Findings, Switches, Witness, call, field};
+use super::witness::{Findings, Switches, Witness, call};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
@@ -132,7 +132,7 @@ async fn full_syncs(lab: &Lab) -> anyhow::Result<u64> {
     let mut count = 0;
     for node in &lab.nodes {
         let info = text_of(&call(node.redis.direct, &["INFO", "stats"]).await?);
-        count += field(&info, "sync_full")
+        count += info_field(&info, "sync_full")
             .context("INFO has no `sync_full`")?
             .parse::<u64>()?;
     }

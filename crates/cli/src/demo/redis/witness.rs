@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
-use quorate_agent::resp::{Connection, Frame, Login, text_of};
+use quorate_agent::resp::{Connection, Frame, Login, info_field, text_of};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -77,11 +77,6 @@ pub(super) async fn call(port: u16, words: &[&str]) -> io::Result<Frame> {
     called
         .await
         .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
-}
-
-pub(super) fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
-    info.lines()
-        .find_map(|it| it.strip_prefix(name)?.strip_prefix(':'))
 }
 
 fn items(frame: Frame) -> Vec<Frame> {
@@ -163,7 +158,7 @@ impl Shared {
                 let now = parts
                     .map(|(it, unit)| text_of(it).parse().unwrap_or(0.0) * unit)
                     .sum();
-                let history = field(&text_of(info), "master_replid")
+                let history = info_field(&text_of(info), "master_replid")
                     .unwrap_or_default()
                     .to_owned();
                 self.lock()
