@@ -12,15 +12,15 @@ pub use tls::TlsFiles;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// The most that a request, or an answer to an agent, may have.
+/// Size limit of a client's request, and of a reply that the agent reads.
 const FRAME_BYTES_MAX: usize = 64 * 1024;
-/// The decoder recurses for each array, so it never sees more than so many.
+/// The decoder recurses into arrays. Limiting the asterisks that it sees bounds its stack.
 const ARRAYS_MAX: usize = 64;
 
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// How to get into a database or a Sentinel port.
+/// Credentials and TLS settings for a database or a Sentinel port.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub struct Login {
     /// An ACL user.
@@ -135,7 +135,7 @@ impl Connection {
         Ok(connection)
     }
 
-    /// The next frame. Cancelling it loses nothing.
+    /// Reads the next frame. It is cancel safe: a partial frame stays in the buffer.
     ///
     /// # Errors
     /// The connection has ended, or the frame is malformed or too large.

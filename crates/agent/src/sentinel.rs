@@ -24,7 +24,7 @@ use crate::serve::AgentError;
 use events::Event;
 
 const CLIENTS_MAX: u64 = 10_000;
-/// Files that clients cannot take from the agent.
+/// File descriptors reserved for the agent itself.
 const FILES_RESERVED: u64 = 256;
 /// For a handshake, a login, and a client that does not read.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -102,7 +102,7 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
 
 async fn secure(port: &Port, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
     stream.set_nodelay(true)?;
-    // Subscribers are silent, also once their host is gone.
+    // Subscribers send nothing, so only TCP keep-alive detects a dead one.
     rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
     rustix::net::sockopt::set_tcp_keepidle(&stream, Duration::from_secs(60))?;
     Ok(match &port.config.tls {

@@ -40,7 +40,7 @@ pub enum AgentError {
 /// stops the keep-alives too. Otherwise the node's last health result would count for ever.
 ///
 /// # Errors
-/// The servers refuse the agent, or it has no place for its files, or no port.
+/// The servers refuse the agent, its state directory is unusable, or it cannot bind its ports.
 pub async fn serve(
     client: &Client,
     config: watch::Receiver<Arc<Config>>,

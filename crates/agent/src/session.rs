@@ -26,7 +26,7 @@ use crate::step::run_step;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Without a health command: how often to look whether the offer has to be made again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(2);
-/// Asking for a managed database's health costs nothing, and waits by itself.
+/// Short, because a managed database's health check runs no command and paces itself.
 const DATABASE_INTERVAL: Duration = Duration::from_millis(5);
 const STILL_RUNS: &str = "the command of an earlier step still runs";
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -92,7 +92,7 @@ struct Wishes {
     leaves_at: Option<Time>,
 }
 
-/// The session's part.
+/// State that ends with the session.
 #[derive(Debug, Default)]
 struct Hosting {
     assignment: Option<Assignment>,
@@ -162,14 +162,14 @@ impl Manager {
         }
     }
 
-    /// The servers' newest word on this node's replica.
+    /// The servers have sent this node's assignment.
     pub fn on_assignment(&mut self, now: Time, assignment: Assignment) {
         if self.stored.shard != Some(assignment.shard.id) {
             self.stop_leading(now);
             self.stored.join_shard(assignment.shard.id);
             self.stopped = FencingToken::ZERO;
             self.peers.clear();
-            // What was said about a deleted set of this name must not found the new one.
+            // The flag may be left from a deleted set with the same name.
             self.wishes.is_first_primary = false;
         }
         if let Some(leader) = &assignment.leader {

@@ -75,7 +75,7 @@ impl Stored {
             self.replace_copy(seen, new_id());
         }
         let copy = self.copy.as_mut().expect("it was made above");
-        // Whoever made it follow has also let it adopt a foreign history.
+        // A follower adopts its primary's history, which is not of this node's tenure.
         copy.fork
             .take_if(|_| matches!(seen.role, Role::Following { .. }));
         if let (Some(fork), Log::History { id, .. }) = (copy.fork.clone(), &seen.log)

@@ -37,7 +37,7 @@ macro_rules! functions {
         }
 
         impl Functions {
-            /// Looks all of them up. `None` if the server lacks one.
+            /// Resolves each API function by name. `None` if the server lacks one.
             ///
             /// # Safety
             /// `context` is the argument of `RedisModule_OnLoad`.
@@ -134,8 +134,8 @@ impl Server {
         flags & (FLAG_PRIMARY | FLAG_LOADING) == FLAG_PRIMARY
     }
 
-    /// Runs a command of three to six words. `None` if it fails; otherwise the second element of
-    /// its reply, if that is a list.
+    /// Runs a command of up to six words. `None` if it fails. Otherwise returns the second element
+    /// of an array reply, which is the value of a `CONFIG GET`, or nothing.
     pub(crate) fn call(&self, words: &[&CStr]) -> Option<Vec<u8>> {
         const FORMATS: [&CStr; 6] = [c"", c"c", c"cc", c"ccc", c"cccc", c"ccccc"];
         let word = |at: usize| words.get(at).copied().unwrap_or_default().as_ptr();

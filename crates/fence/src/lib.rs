@@ -1,8 +1,8 @@
 //! The fence: a module for Redis and Valkey that refuses writes after a deadline, even if the agent
 //! is dead or everything was frozen (docs/failover.md#the-fence).
 //!
-//! `QUORATE.FENCE NANOSECONDS` sets the deadline on this server's `CLOCK_BOOTTIME`, and returns that
-//! clock's reading. A negative argument only reads. The server starts parked, as a replica of
+//! `QUORATE.FENCE NANOSECONDS` sets the deadline on this server's `CLOCK_BOOTTIME`, and returns
+//! that clock's reading. A negative argument only reads. The server starts parked, as a replica of
 //! nobody.
 //!
 //! Past the deadline the module raises `min-replicas-to-write`, so that the server itself refuses.

@@ -22,8 +22,8 @@ pub(super) enum Input {
     Event(SessionEvent),
 }
 
-/// One session. Closing it ends its tenure, so only [`close`](Self::close) does: a runner that fails
-/// has not stopped its database.
+/// One session. Dropping this does not close it: closing ends the tenure, and a runner that has
+/// failed has not stopped its database. Call [`close`](Self::close).
 pub(super) struct Hosting {
     /// Ends with the session.
     pub(super) inputs: mpsc::UnboundedReceiver<Input>,
@@ -123,7 +123,8 @@ async fn host(
     }
 }
 
-/// Sends the group every second and when `changed` is notified, or `None` if there is no such group.
+/// Sends the group every second and when `changed` is notified, or `None` if there is no such
+/// group.
 pub(super) async fn read_group(
     client: Client,
     shard: GroupName,

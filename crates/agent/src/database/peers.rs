@@ -49,7 +49,7 @@ pub(super) struct Peer {
     pub(super) ttl: Duration,
 }
 
-/// The last question, and how many have had news. A question that is skipped passes its news on.
+/// The latest question, and a count of those with `has_news`, so that skipping one loses no news.
 pub(super) type Asked = (Question, u64);
 
 impl Peer {

@@ -22,9 +22,9 @@ pub(super) struct Redis {
     config: RedisConfig,
     server: Option<Server>,
     clients: Clients,
-    /// The process that last answered, if the agent can see it.
+    /// The server's process id at the last connect. `None` if it is in another pid namespace.
     pid: Option<u32>,
-    /// The run of the last observation, which orders are made for.
+    /// The `run_id` of the last observation. Orders are not applied to a restarted server.
     run: String,
 }
 
@@ -42,7 +42,7 @@ fn is_running(pid: u32) -> Option<bool> {
 #[derive(Default)]
 struct Clients {
     paused_until: Option<Time>,
-    /// Those that were closed at a demotion may have come back before the address changed.
+    /// Clients closed at a demotion may have reconnected before the new primary was announced.
     may_be_stale: bool,
 }
 
@@ -144,8 +144,8 @@ impl Server {
         Ok(())
     }
 
-    /// The clocks may differ, as in containers. Theirs was read first, so this errs on the early
-    /// side.
+    /// Converts the deadline to the module's clock, which may differ, as in containers. That clock
+    /// was read before ours, so the deadline can only be early.
     async fn set_deadline(&mut self, until: Time) -> io::Result<()> {
         if self.clocks.is_none() {
             return Ok(());
@@ -227,7 +227,7 @@ impl Server {
     /// A server that cannot save refuses writes, and `PING` too.
     async fn check_disk(&mut self) -> io::Result<()> {
         match self.connection.call(&["PING"]).await {
-            // So says a replica that serves no stale data.
+            // A replica with `replica-serve-stale-data no` answers MASTERDOWN, and is not faulty.
             Err(error) if !error.to_string().contains("MASTERDOWN") => Err(error),
             _ => Ok(()),
         }
@@ -301,7 +301,7 @@ impl Server {
             (Order::Lead { until, .. }, Role::Parked) if boot_time() < *until => {
                 self.set_deadline(*until).await?;
                 self.connection.call(&["REPLICAOF", "NO", "ONE"]).await?;
-                // They came for a replica.
+                // Clients that connected to read from a replica must reconnect to another.
                 self.close_clients().await?;
             }
             (Order::Quiesce { until }, Role::Primary) => {

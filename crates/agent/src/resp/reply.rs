@@ -33,7 +33,7 @@ impl Reply {
         Self::List(texts.into_iter().map(Self::text).collect())
     }
 
-    /// An error ends at a line break, so what a client has sent must not bring one in.
+    /// Strips control characters: a line break in a client's text would end the error early.
     pub(crate) fn error(text: impl AsRef<str>) -> Self {
         Self::Error(format!(
             "{:.400}",

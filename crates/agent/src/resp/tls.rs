@@ -19,7 +19,7 @@ use super::{Stream, invalid, split_address};
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsFiles {
-    /// The authorities that sign the other side's certificate.
+    /// CA certificates that verify the peer's certificate.
     pub ca: PathBuf,
     /// This side's certificate.
     pub cert: Option<PathBuf>,

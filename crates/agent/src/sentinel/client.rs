@@ -14,7 +14,7 @@ use crate::resp::{Connection, Frame, Reply, text_of};
 /// Channels and patterns of one client, and the bytes of each.
 const SUBSCRIPTIONS_MAX: usize = 64;
 const CHANNEL_BYTES_MAX: usize = 128;
-/// Clients read from it which commands they may use.
+/// The Redis version that the port reports. Clients choose their commands by it.
 pub(super) const VERSION: &str = "7.0.0";
 
 struct Client<'a> {

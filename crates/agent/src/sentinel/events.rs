@@ -23,7 +23,7 @@ pub(super) enum Event {
     Unknown,
 }
 
-/// An address as events have it.
+/// Formats an address as `HOST PORT`, as in Sentinel events.
 fn spaced(address: &str) -> String {
     split_address(address).map_or_else(String::new, |(host, port)| format!("{host} {port}"))
 }

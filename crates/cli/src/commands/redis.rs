@@ -1,5 +1,5 @@
-//! `quorate redis`: daily work on a replicated database. It is a set with one shard, whose nodes are
-//! agents (docs/redis.md).
+//! `quorate redis`: daily work on a replicated database. It is a set with one shard, whose nodes
+//! are agents (docs/redis.md).
 
 mod import;
 mod status;
@@ -230,7 +230,7 @@ pub(crate) fn new_spec(primary: &NodeName, replicas: u32, acks: u32) -> anyhow::
     let group = GroupSpec {
         prefer: vec![(FIRST_PRIMARY_LABEL.into(), primary.to_string())],
         handover_deadline_ms: HANDOVER_DEADLINE_MS,
-        // A switch closes all clients, so even load is not worth one.
+        // A switch disconnects all clients, which is too costly for balancing leaders.
         spread: false,
         ..GroupSpec::default()
     };

@@ -41,7 +41,8 @@ pub(crate) struct RedisArgs {
     /// The program of Redis or Valkey.
     #[arg(long, value_name = "FILE", default_value = "redis-server")]
     redis_server: PathBuf,
-    /// The fence, if it is neither beside this program nor installed.
+    /// Path of the fence module; by default it is looked for beside this program and in
+    /// /usr/lib/quorate.
     #[arg(long, value_name = "FILE")]
     module: Option<PathBuf>,
     /// Print JSON at the end; progress goes to standard error.

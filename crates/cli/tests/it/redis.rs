@@ -42,7 +42,7 @@ pub(crate) struct Set {
 }
 
 impl Set {
-    /// Nodes with the fence, none of them started.
+    /// Writes the files of nodes that load the fence module, but does not start the nodes.
     pub(crate) fn prepare(count: usize) -> Self {
         let cluster = Cluster::start();
         let ports = free_ports(2 * count);

@@ -106,9 +106,9 @@ fn next_set(assignment: &Assignment) -> &ReplicaSet {
     }
 }
 
-/// The nodes that may replicate: `WAIT` counts each, so each poll must ask it or the primary. A node
-/// whose member is lost may, since then a poll needs all the others. So may the newcomers of a set
-/// that is too small to acknowledge anything.
+/// The nodes that may replicate. `WAIT` counts every replica, so only members are admitted. A
+/// member's node with a new copy is too, because a poll then needs all the other members. So are
+/// the newcomers of a set that is too small to acknowledge a write.
 fn admitted(assignment: &Assignment) -> Vec<NodeName> {
     let set = &assignment.set;
     let is_founding = set.members.len() <= set.acks as usize;

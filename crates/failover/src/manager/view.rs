@@ -69,7 +69,7 @@ impl Manager {
         if self.serving(now).is_some() {
             return Some((seen.it.address.clone(), self.safe_until()));
         }
-        // Before a takeover, clients are sent where the replication goes.
+        // Until Quorate manages the set, name the primary that Redis itself replicates from.
         let has_no_members =
             (self.hosting.assignment.as_ref()).is_some_and(|it| it.set.members.is_empty());
         let is_taken_over = self.stored.is_managed || !(self.wishes.is_unfounded || has_no_members);

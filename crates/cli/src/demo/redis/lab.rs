@@ -24,7 +24,7 @@ pub(super) const NODES: usize = 3;
 pub(super) const SET: &str = "demo";
 /// Quorate's TTL, and Sentinel's detection time.
 const TTL_MS: u64 = 2_000;
-/// Apart from those of servers, which might take the port of a Redis that is down.
+/// Separate from the range of Quorate's servers, which could take the port of a stopped Redis.
 const PORTS: std::ops::Range<u64> = 7_000..12_000;
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 
