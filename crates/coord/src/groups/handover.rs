@@ -58,11 +58,9 @@ impl State {
             Some(bid) => self.start_drain(cx, id, Some(&bid), kind),
             // A holder that withdrew stops even without a successor; others keep leading.
             None if group.holder_withdraws() => self.start_drain(cx, id, None, kind),
-            None if self.has_eligible_follower(group) => {
-                self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
-            }
             None => {
-                let wake = self.cooldown_end(group);
+                let again = (self.has_eligible_follower(group)).then(|| now.plus_ms(RETRY_MS_MIN));
+                let wake = self.cooldown_end(group).into_iter().chain(again).min();
                 self.set_wake(id, wake);
             }
         }
