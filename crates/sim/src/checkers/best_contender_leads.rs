@@ -43,9 +43,10 @@ pub(super) fn surely_electable<'a>(
     group: &Group,
     session: SessionId,
 ) -> Option<&'a Node> {
-    // The period is that of docs/agent.md#health.
+    // The period is that of docs/agent.md#health. It shrinks when a contender leaves or the spec
+    // changes, and a waiting handover looks for that once a second.
     let round_ms = group.spec.prepare_deadline_ms * group.contenders.len() as u64;
-    let period_ms = round_ms.max(group.spec.cooldown_max_ms);
+    let period_ms = round_ms.max(group.spec.cooldown_max_ms) + 1_000;
     let has_failed = |node: &Node| {
         let mut cooldowns = group
             .cooldowns
