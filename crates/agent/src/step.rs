@@ -144,6 +144,8 @@ impl Step<'_> {
                 command.join(" "),
                 output.display()
             ));
+            // The time that `done` took does not count.
+            self.timeout_at = boot_time() + recipe.timeout();
             let ended = self.run(words, true).await?;
             let why = describe(words, &ended);
             self.output = (ended.stdout, ended.stderr);

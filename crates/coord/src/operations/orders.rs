@@ -276,7 +276,8 @@ impl State {
         validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
         let step = &operation.steps[at as usize];
         let down = match &operation.planned_at(at as usize).on {
-            StepPlace::Node(node) => self.is_down(node).then(|| node.clone()),
+            // A session that is only in doubt, as each is after a step, is no outage.
+            StepPlace::Node(node) => self.outage_of(node).map(|_| node.clone()),
             StepPlace::Leader(_) => None,
         };
         if matches!(step.phase, StepPhase::Ordered { .. }) || step.is_over() && down.is_none() {

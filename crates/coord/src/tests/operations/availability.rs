@@ -479,6 +479,20 @@ fn abort_undoes_a_step_that_was_skipped_after_it_ran_or_whose_leader_is_lost() {
 }
 
 #[test]
+fn skip_right_after_a_failure_keeps_a_healthy_node_in_the_budget() {
+    let mut store = Store::new();
+    let mut once = plan(vec![NODES.map(restart).to_vec()]);
+    once.limits.tries = 1;
+    let number = store.start(once);
+    store.world.silent.push(store.nodes[0].id);
+    store.fail();
+    assert!(store.world.state.is_unheard(&node("n1")));
+    store.steer(number, OperationOrder::Skip(0)).unwrap();
+    let mut operations = store.world.state.operations();
+    assert!(operations.all(|(_, it)| it.progress.excluded.is_empty()));
+}
+
+#[test]
 fn excluded_node_counts_again_once_a_step_takes_it() {
     let mut store = Store::new();
     store.set_health(0, NodeHealth::Failing("refused".into()));
