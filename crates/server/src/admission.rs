@@ -30,11 +30,13 @@ use crate::metrics::Metrics;
 /// Memory for the waiting requests of one class.
 const WAITING_BYTES_MAX: u64 = 256 << 20;
 /// An answer of this size is bulk. It stays in memory until its client has read it.
-const BULK_ANSWER_BYTES: usize = 1 << 20;
+pub(crate) const BULK_ANSWER_BYTES: usize = 1 << 20;
 /// An answer of this size waits for admission, and is encoded on another thread. For smaller ones
 /// the hand-over would take longer than the encoding.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
-/// While memory is short, large answers are refused once clients have this much left to read.
+/// Smaller answers take less memory than their calls, and are neither counted nor refused.
+pub(crate) const COUNTED_BYTES: usize = 4 << 10;
+/// While memory is short, counted answers are refused once clients have this much left to read.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
 /// How many callers an overload names.
 const HEAVIEST: usize = 3;
@@ -149,7 +151,6 @@ impl Drop for Waiting<'_> {
 pub(crate) struct Admission {
     shares: [Arc<Share>; 4],
     memory: Memory,
-    unsent_bytes: Arc<AtomicUsize>,
     reserved_bytes: Arc<AtomicUsize>,
     large_pieces: Semaphore,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
@@ -171,7 +172,6 @@ impl Admission {
         let admission = Self {
             shares,
             memory,
-            unsent_bytes: Arc::default(),
             reserved_bytes: Arc::default(),
             large_pieces: Semaphore::new(*PROCESSORS * 4),
             buckets: Mutex::default(),
@@ -229,38 +229,39 @@ impl Admission {
         self.admit(Class::RangeReads, user, Cost::READ).await
     }
 
-    /// Refuses a read's large answer while memory is short.
+    /// Refuses a read's answer while memory is short, if it is bulk or others wait unread.
     pub(crate) fn check_answer(&self, bytes: usize) -> Result<(), Refusal> {
-        let is_short = self.memory.pressure() >= Pressure::Short || bytes > self.room();
-        let is_bulk = bytes >= BULK_ANSWER_BYTES && is_short;
-        match is_bulk || (bytes >= LARGE_BYTES && self.has_backlog()) {
+        let is_short = || self.memory.pressure() >= Pressure::Short || bytes > self.room();
+        let has_backlog = || self.memory.unsent() >= UNSENT_BYTES_MAX;
+        match bytes >= COUNTED_BYTES && is_short() && (bytes >= BULK_ANSWER_BYTES || has_backlog())
+        {
             true => Err(self.refuse(Class::RangeReads)),
             false => Ok(()),
         }
     }
 
-    /// Whether unread answers take memory that is short.
-    pub(crate) fn has_backlog(&self) -> bool {
-        self.unsent_bytes.load(Ordering::Relaxed) >= UNSENT_BYTES_MAX
-            && self.memory.pressure() >= Pressure::Short
-    }
-
     /// Counts an answer as unread by its client.
     pub(crate) fn unsent(&self, bytes: usize) -> Counted {
-        Counted::add(&self.unsent_bytes, bytes)
+        Counted::add(&self.memory.unsent, bytes)
     }
 
     /// The memory that one answer may take.
     pub(crate) fn room(&self) -> usize {
-        usize::try_from(self.memory.room()).unwrap_or(usize::MAX)
+        self.memory.room_before(Pressure::Critical)
     }
 
-    /// Sets memory aside for an answer that is yet to be built, unless others have taken it.
-    pub(crate) fn reserve(&self, bytes: usize) -> Result<Counted, Refusal> {
+    /// Sets memory aside for a request, unless others have taken it. Together they may not make
+    /// memory short, or a flood of them would have others' writes refused.
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<Option<Counted>, Refusal> {
+        if bytes < 2 * COUNTED_BYTES {
+            return Ok(None);
+        }
         let reserved = Counted::add(&self.reserved_bytes, bytes);
-        let fits = self.reserved_bytes.load(Ordering::Relaxed) <= self.room();
-        match fits || bytes < BULK_ANSWER_BYTES {
-            true => Ok(reserved),
+        let total = self.reserved_bytes.load(Ordering::Relaxed);
+        let others = total - bytes + self.memory.unsent();
+        let is_alone = others < UNSENT_BYTES_MAX && bytes <= self.room().max(BULK_ANSWER_BYTES);
+        match is_alone || total <= self.memory.room_before(Pressure::Short) {
+            true => Ok(Some(reserved)),
             false => Err(self.refuse(Class::RangeReads)),
         }
     }
@@ -427,10 +428,21 @@ mod tests {
         let unread = admission.unsent(UNSENT_BYTES_MAX);
         assert!(admission.check_answer(LARGE_BYTES).is_ok());
         admission.memory.note(750 << 20);
-        assert!(admission.check_answer(LARGE_BYTES).is_err());
-        assert!(admission.check_answer(LARGE_BYTES - 1).is_ok());
+        assert!(admission.check_answer(COUNTED_BYTES).is_err());
+        assert!(admission.reserve(LARGE_BYTES).is_err());
+        assert!(admission.check_answer(COUNTED_BYTES - 1).is_ok());
         drop(unread);
         assert!(admission.check_answer(LARGE_BYTES).is_ok());
+    }
+
+    #[test]
+    fn answers_count_as_used_before_the_next_reading_shows_them() {
+        let (admission, _) = start();
+        admission.memory.note(500 << 20);
+        let _unread = admission.unsent(200 << 20);
+        assert!(admission.check_answer(COUNTED_BYTES).is_err());
+        admission.memory.note(600 << 20);
+        assert!(admission.check_answer(COUNTED_BYTES).is_ok());
     }
 
     #[test]

@@ -40,11 +40,11 @@ mod maintenance;
 mod observe;
 mod passwords;
 mod quota;
+mod reservation;
 mod restore;
 #[cfg(test)]
 mod space;
 mod token;
-mod txn_memory;
 mod waiting;
 mod watch;
 

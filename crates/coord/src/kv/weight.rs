@@ -1,9 +1,12 @@
-//! How much a read finds, worked out before it runs, so that a server can admit or refuse it.
+//! How much an operation finds, worked out before it runs, so that a server can admit or refuse it.
 
-use super::{KeyRange, KeyValue, KvOp, KvStore, Range, Txn};
+use super::{KeyRange, KeyValue, KvOp, KvStore, Put, Range};
 
 /// What a key of an answer takes beside its bytes, while the answer is built.
 const ANSWER_KEY_BYTES: usize = 256;
+/// What deleting a key takes until the next compaction: its tombstone, its event, and the copied
+/// parts of the index.
+const DELETED_KEY_BYTES: usize = 768;
 
 fn size(kv: &KeyValue) -> usize {
     kv.key.len() + kv.value_len()
@@ -50,49 +53,108 @@ impl KvStore {
         }
     }
 
-    /// The most memory that the answer to a transaction takes. Its reads may overlap, so this can
-    /// be many times the key space. It visits their keys, until the sum exceeds `enough`.
+    /// The most memory that an operation's answer and its deletions take. The reads of a
+    /// transaction may overlap, so this can be many times the key space.
+    ///
+    /// `None` if a range has more than `keys_max` keys, or is at a past revision. It stops adding
+    /// once the sum exceeds `enough`.
     #[must_use]
-    pub fn answer_memory(&self, txn: &Txn, enough: usize) -> usize {
-        let of_branch = |ops: &[KvOp]| {
-            let mut sum = 0;
-            for op in ops {
-                sum += match op {
-                    _ if sum > enough => break,
-                    KvOp::Range(read) => self.range_memory(read),
-                    KvOp::Txn(nested) => self.answer_memory(nested, enough - sum),
-                    // No key is written twice, so these cannot multiply an answer.
-                    KvOp::Put(_) | KvOp::DeleteRange(_) => 0,
-                };
-            }
-            sum
+    pub fn memory_for(&self, op: &KvOp, keys_max: usize, enough: usize) -> Option<usize> {
+        let mut estimate = Estimate {
+            store: self,
+            keys_max,
+            enough,
+            puts: Vec::new(),
         };
-        of_branch(&txn.success).max(of_branch(&txn.failure))
+        estimate.of(op)
+    }
+}
+
+struct Estimate<'a> {
+    store: &'a KvStore,
+    keys_max: usize,
+    enough: usize,
+    /// The puts so far, which a later read of the same transaction may return.
+    puts: Vec<&'a Put>,
+}
+
+impl<'a> Estimate<'a> {
+    fn of(&mut self, op: &'a KvOp) -> Option<usize> {
+        match op {
+            KvOp::Range(read) if read.count_only => Some(0),
+            KvOp::Range(read) => self.of_read(read),
+            KvOp::Put(put) => {
+                self.puts.push(put);
+                let live = put
+                    .prev_kv
+                    .then(|| self.store.index.live.get(put.key.as_bytes()));
+                Some((live.flatten()).map_or(0, |it| memory_of(it.version(), false)))
+            }
+            KvOp::DeleteRange(delete) => {
+                let mut sum = 0;
+                let is_whole = self.visit(&delete.range, |kv| {
+                    sum += DELETED_KEY_BYTES + usize::from(delete.prev_kv) * memory_of(kv, false);
+                });
+                is_whole.then_some(sum)
+            }
+            KvOp::Txn(txn) => Some(
+                self.of_branch(&txn.success)?
+                    .max(self.of_branch(&txn.failure)?),
+            ),
+        }
     }
 
-    fn range_memory(&self, read: &Range) -> usize {
-        let Some(bounds) = read.range.bounds().filter(|_| !read.count_only) else {
-            return 0;
-        };
-        let (mut sum, mut largest) = (0, 0);
-        let mut add = |kv: &KeyValue| {
-            let bytes = memory_of(kv, read.keys_only);
-            (sum, largest) = (sum + bytes, bytes.max(largest));
-        };
-        match u64::try_from(read.revision) {
-            Ok(past @ 1..) => self.scan_at(bounds, past).into_iter().for_each(add),
-            _ => (self.index.live.range::<_, [u8]>(bounds)).for_each(|(_, it)| add(it.version())),
+    fn of_branch(&mut self, ops: &'a [KvOp]) -> Option<usize> {
+        let mut sum = 0;
+        for op in ops {
+            if sum <= self.enough {
+                sum += self.of(op)?;
+            }
         }
-        match usize::try_from(read.limit) {
+        Some(sum)
+    }
+
+    /// Returns whether it has seen all live keys of the range.
+    fn visit(&self, range: &KeyRange, visitor: impl FnMut(&KeyValue)) -> bool {
+        let (live, mut visitor) = (&self.store.index.live, visitor);
+        let mut found = range
+            .bounds()
+            .into_iter()
+            .flat_map(|it| live.range::<_, [u8]>(it));
+        (found.by_ref().take(self.keys_max)).for_each(|(_, it)| visitor(it.version()));
+        found.next().is_none()
+    }
+
+    fn of_read(&self, read: &Range) -> Option<usize> {
+        let (mut sum, mut largest) = (0, 0);
+        let mut add = |bytes: usize| (sum, largest) = (sum + bytes, bytes.max(largest));
+        for put in self.puts.iter().filter(|it| read.range.contains(&it.key)) {
+            let value_bytes = if read.keys_only { 0 } else { put.value.len() };
+            add(ANSWER_KEY_BYTES + 2 * (put.key.len() + value_bytes));
+        }
+        let mut add = |kv: &KeyValue| add(memory_of(kv, read.keys_only));
+        match u64::try_from(read.revision) {
+            Ok(1..) if self.keys_max < usize::MAX && !read.range.range_end.is_empty() => {
+                return None;
+            }
+            Ok(past @ 1..) => {
+                let found = read.range.bounds().map(|it| self.store.scan_at(it, past));
+                found.into_iter().flatten().for_each(add);
+            }
+            // A lock reads one key of its queue, and must not wait because that is long.
+            _ => (self.visit(&read.range, &mut add) || read.limit == 1).then_some(())?,
+        }
+        Some(match usize::try_from(read.limit) {
             Ok(limit @ 1..) => sum.min(limit.saturating_mul(largest)),
             _ => sum,
-        }
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{delete, filled, read, run};
+    use super::super::Txn;
+    use super::super::tests::{delete, delete_range, filled, put, read, run, txn};
     use super::*;
 
     #[test]
@@ -117,7 +179,9 @@ mod tests {
                 success: Vec::new(),
                 failure: reads.into_iter().map(KvOp::Range).collect(),
             };
-            store.answer_memory(&txn, enough)
+            store
+                .memory_for(&KvOp::Txn(txn), usize::MAX, enough)
+                .unwrap()
         };
         let all = read("a", "z");
         let with = |limit, revision, count_only| Range {
@@ -131,5 +195,25 @@ mod tests {
         assert_eq!(memory(vec![with(1, 0, false)], usize::MAX), 262);
         assert_eq!(memory(vec![with(0, 4, false)], usize::MAX), 522 + 264);
         assert_eq!(memory(vec![with(0, 0, true)], usize::MAX), 0);
+    }
+
+    #[test]
+    fn memory_counts_own_puts_previous_values_and_deleted_keys() {
+        let store = filled(&[("a", "1"), ("b", "22")]);
+        let memory = |op: KvOp, keys_max| store.memory_for(&op, keys_max, usize::MAX);
+        let get = || KvOp::Range(read("new", ""));
+        assert_eq!(memory(txn([get(), put("new", "1234567")]), 9), Some(0));
+        assert_eq!(
+            memory(txn([put("new", "1234567"), get(), get()]), 9),
+            Some(2 * 276)
+        );
+        let replace = Put {
+            key: "b".into(),
+            prev_kv: true,
+            ..Put::default()
+        };
+        assert_eq!(memory(KvOp::Put(replace), 9), Some(262));
+        assert_eq!(memory(delete_range("a", "z"), 2), Some(2 * 768 + 522));
+        assert_eq!(memory(delete_range("a", "z"), 1), None);
     }
 }

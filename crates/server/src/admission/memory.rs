@@ -1,8 +1,8 @@
 //! The memory limit of this process's cgroup, and how near the process is to it.
 
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock};
 
 /// The rest is for snapshots, the kernel's buffers, and what other servers have admitted.
 const SHORT_PERCENT: u64 = 65;
@@ -27,7 +27,12 @@ pub(super) enum Pressure {
 #[derive(Debug)]
 pub(crate) struct Memory {
     limit: AtomicU64,
+    /// The last reading, less the answers that were unsent then.
     used: AtomicU64,
+    /// The bytes of answers that clients have yet to read. They pile up between two readings.
+    pub(super) unsent: Arc<AtomicUsize>,
+    /// The last reading. Memory that an answer has freed stays with the process at first.
+    resident: AtomicU64,
 }
 
 impl Memory {
@@ -35,6 +40,8 @@ impl Memory {
         Self {
             limit: AtomicU64::new(limit.unwrap_or(UNLIMITED)),
             used: AtomicU64::new(0),
+            unsent: Arc::default(),
+            resident: AtomicU64::new(0),
         }
     }
 
@@ -46,12 +53,25 @@ impl Memory {
         (self.limit).store(limit.unwrap_or(UNLIMITED), Ordering::Relaxed);
     }
 
-    pub(super) fn note(&self, used: u64) {
-        self.used.store(used, Ordering::Relaxed);
+    pub(super) fn note(&self, resident: u64) {
+        self.resident.store(resident, Ordering::Relaxed);
+        (self.used).store(
+            resident.saturating_sub(self.unsent() as u64),
+            Ordering::Relaxed,
+        );
+    }
+
+    pub(super) fn unsent(&self) -> usize {
+        self.unsent.load(Ordering::Relaxed)
+    }
+
+    fn in_use(&self) -> u64 {
+        let estimate = self.used.load(Ordering::Relaxed) + self.unsent() as u64;
+        estimate.max(self.resident.load(Ordering::Relaxed))
     }
 
     pub(super) fn pressure(&self) -> Pressure {
-        let used = self.used.load(Ordering::Relaxed);
+        let used = self.in_use();
         match self.limit().map(|limit| used * 100 / limit.max(1)) {
             Some(CRITICAL_PERCENT..) => Pressure::Critical,
             Some(SHORT_PERCENT..) => Pressure::Short,
@@ -59,16 +79,21 @@ impl Memory {
         }
     }
 
-    /// The bytes left before memory is critical. Without a limit, the host's memory counts.
-    pub(super) fn room(&self) -> u64 {
+    /// The bytes left below a level of pressure. Without a limit, the host's memory counts.
+    pub(super) fn room_before(&self, pressure: Pressure) -> usize {
         let limit = self.limit().unwrap_or_else(|| *HOST_BYTES);
-        (limit / 100 * CRITICAL_PERCENT).saturating_sub(self.used.load(Ordering::Relaxed))
+        let percent = match pressure {
+            Pressure::Critical => CRITICAL_PERCENT,
+            _ => SHORT_PERCENT,
+        };
+        let room = (limit / 100 * percent).saturating_sub(self.in_use());
+        usize::try_from(room).unwrap_or(usize::MAX)
     }
 
     /// Describes a shortage for people.
     pub(super) fn shortage(&self) -> Option<String> {
         let limit = self.limit().filter(|_| self.pressure() > Pressure::None)?;
-        let used = self.used.load(Ordering::Relaxed);
+        let used = self.in_use();
         Some(format!(
             "memory is short, with {} of {} MiB in use",
             used >> 20,

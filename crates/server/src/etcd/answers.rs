@@ -9,22 +9,26 @@ use std::task::{Context, Poll};
 use axum::body::Body;
 use axum::http::{HeaderMap, Response};
 use bytes::Bytes;
+use http_body_util::BodyExt as _;
 use hyper::body::{Body as HttpBody, Frame};
 use tokio::sync::mpsc;
 use tonic::Status;
 
 use super::{Caller, Etcd, MESSAGE_BYTES_MAX, errors};
 pub(super) use crate::admission::LARGE_BYTES;
-use crate::admission::{Counted, Seat};
+use crate::admission::{COUNTED_BYTES, Counted, Seat};
 
 /// Marks an answer as large, and holds its read's seat until it is encoded.
 #[derive(Clone)]
 struct Large {
     _seat: Option<Arc<Seat>>,
-    unsent: Arc<Counted>,
 }
 
-/// A piece of a large answer, which counts as unsent until HTTP/2 drops it.
+/// Marks an answer whose bytes count until its client has read them.
+#[derive(Clone)]
+struct Unsent(Arc<Counted>);
+
+/// A piece of such an answer, which counts as unsent until HTTP/2 drops it.
 struct Piece {
     bytes: Bytes,
     _unsent: Arc<Counted>,
@@ -66,18 +70,38 @@ impl Etcd {
             .await
             .map_err(|_| Status::internal("quorate: the read failed; see the server's log"))?;
         let (answer, bytes) = built?;
+        Ok(self.counted(answer, bytes, seat))
+    }
+
+    /// Wraps an answer of about `bytes`.
+    pub(super) fn counted<T>(
+        &self,
+        answer: T,
+        bytes: usize,
+        seat: Option<Seat>,
+    ) -> tonic::Response<T> {
         let mut response = tonic::Response::new(answer);
-        if bytes >= LARGE_BYTES {
-            let (_seat, unsent) = (seat.map(Arc::new), self.api.calls.admission.unsent(bytes));
-            let unsent = Arc::new(unsent);
-            response.extensions_mut().insert(Large { _seat, unsent });
+        if bytes >= COUNTED_BYTES {
+            let unsent = Arc::new(self.api.calls.admission.unsent(bytes));
+            response.extensions_mut().insert(Unsent(unsent));
         }
-        Ok(response)
+        if bytes >= LARGE_BYTES {
+            let _seat = seat.map(Arc::new);
+            response.extensions_mut().insert(Large { _seat });
+        }
+        response
     }
 }
 
 pub(super) fn finish(mut response: Response<Body>) -> Response<Body> {
     rename(response.headers_mut());
+    if let Some(Unsent(unsent)) = response.extensions_mut().remove() {
+        let counted = move |frame: Frame<Bytes>| {
+            let _unsent = Arc::clone(&unsent);
+            frame.map_data(|bytes| Bytes::from_owner(Piece { bytes, _unsent }))
+        };
+        response = response.map(|body| Body::new(body.map_frame(counted)));
+    }
     match response.extensions_mut().remove::<Large>() {
         Some(place) => response.map(|body| encode_aside(body, place)),
         None => response,
@@ -92,17 +116,9 @@ fn encode_aside(mut body: Body, place: Large) -> Body {
     let handle = tokio::runtime::Handle::current();
     tokio::task::spawn_blocking(move || {
         handle.block_on(async move {
-            let place = place;
-            let counted = |bytes| {
-                let _unsent = Arc::clone(&place.unsent);
-                Bytes::from_owner(Piece { bytes, _unsent })
-            };
+            let _place = place;
             while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
-                if sender
-                    .send(frame.map(|it| it.map_data(counted)))
-                    .await
-                    .is_err()
-                {
+                if sender.send(frame).await.is_err() {
                     return; // the client has gone
                 }
             }

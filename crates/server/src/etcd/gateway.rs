@@ -215,7 +215,7 @@ fn metadata(headers: &HeaderMap) -> MetadataMap {
         let name = name.as_str();
         if name == "authorization" {
             add("token", value);
-        } else if name == "traceparent" {
+        } else if name == "traceparent" || name == "grpc-timeout" {
             add(name, value);
         } else if let Some(name) = name.strip_prefix("grpc-metadata-") {
             add(name, value);

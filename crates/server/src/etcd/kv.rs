@@ -16,9 +16,9 @@ use crate::admission::turn::Pace;
 use crate::publish::Version;
 
 /// Answers with this many keys are converted on a blocking thread.
-const MANY_KEYS: usize = 500;
+pub(super) const MANY_KEYS: usize = 500;
 /// A range of at most this many keys is read without admission, like the queue of a lock.
-pub(super) const FEW_KEYS: usize = 16;
+const FEW_KEYS: usize = 16;
 /// Bytes of keys and values in one part of a stream.
 const PART_BYTES: usize = 256 * 1024;
 
@@ -47,7 +47,7 @@ impl Etcd {
     ) -> Result<Response<T>, Status> {
         let (keys, bytes) = convert::weight(&reply);
         if keys < MANY_KEYS && bytes < LARGE_BYTES {
-            return Ok(Response::new(convert(&reply)));
+            return Ok(self.counted(convert(&reply), bytes, None));
         }
         self.build_aside(None, move || Ok((convert(&reply), bytes)))
             .await
@@ -92,8 +92,10 @@ impl Kv for Etcd {
         let header = self.header(store.revision());
         if range.range.range_end.is_empty() || is_small(store, &KvOp::Range(range.clone())) {
             let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
-            if reply.kvs.iter().map(convert::size_bytes).sum::<usize>() < LARGE_BYTES {
-                return Ok(Response::new(convert::range_response(&reply, header)));
+            let bytes = reply.kvs.iter().map(convert::size_bytes).sum();
+            if bytes < LARGE_BYTES {
+                (self.api.calls.admission.check_answer(bytes)).map_err(errors::of_refusal)?;
+                return Ok(self.counted(convert::range_response(&reply, header), bytes, None));
             }
         }
         self.aside(&caller, move || {
@@ -148,15 +150,17 @@ impl Kv for Etcd {
         let op = KvOp::Put(convert::put(&request));
         checked(kv::check(&op, TXN_OPS_MAX))?;
         check_size(&request)?;
+        let _reserved = self.reserve(&caller, &op).await?;
         let (revision, reply) = self.execute(&caller, op).await?;
-        let KvOpReply::Put { prev_kv } = reply else {
+        if !matches!(reply, KvOpReply::Put { .. }) {
             return Err(errors::unexpected(&reply));
-        };
+        }
         let header = self.header(revision);
-        Ok(Response::new(convert::put_response(
-            prev_kv.as_ref(),
-            header,
-        )))
+        self.answer(reply, move |reply| match reply {
+            KvOpReply::Put { prev_kv } => convert::put_response(prev_kv.as_ref(), header),
+            _ => unreachable!("just looked at"),
+        })
+        .await
     }
 
     async fn delete_range(
@@ -168,6 +172,7 @@ impl Kv for Etcd {
         let op = KvOp::DeleteRange(convert::delete_range(&request));
         checked(kv::check(&op, TXN_OPS_MAX))?;
         check_size(&request)?;
+        let _reserved = self.reserve(&caller, &op).await?;
         let (revision, reply) = self.execute(&caller, op).await?;
         if !matches!(reply, KvOpReply::DeleteRange { .. }) {
             return Err(errors::unexpected(&reply));
@@ -193,12 +198,11 @@ impl Kv for Etcd {
         check_counts(&request, TXN_OPS_MAX)?;
         let op = KvOp::Txn(convert::txn(&request)?);
         checked(kv::check(&op, TXN_OPS_MAX))?;
-        let _reserved = self.reserve_answer(&caller, &op).await?;
+        let _reserved = self.reserve(&caller, &op).await?;
         if let Some(Serializable(serializable)) = reads_only(&request) {
             return self.read_txn(&caller, serializable, op).await;
         }
         check_size(&request)?;
-        self.check_reads(&op)?;
         if super::restore::enters_queue(&op) {
             self.await_old_holders().await;
         }
@@ -330,15 +334,6 @@ impl Etcd {
         Ok((version, range))
     }
 
-    /// Refuses a write with a large answer while such answers pile up. Later it would be too late.
-    fn check_reads(&self, op: &KvOp) -> Result<(), Status> {
-        let admission = &self.api.calls.admission;
-        if admission.has_backlog() && !is_small(self.api.publisher.version().state.kv(), op) {
-            (admission.check_answer(LARGE_BYTES)).map_err(errors::of_refusal)?;
-        }
-        Ok(())
-    }
-
     /// Counts a read against its user's rate limit.
     pub(super) fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
         let (version, user) = (self.api.publisher.version(), caller.sharer());
@@ -367,7 +362,8 @@ impl Etcd {
         };
         if is_small {
             let reply = read(&txn)?;
-            return Ok(Response::new(convert::txn_response(&reply, header)));
+            let (_, bytes) = convert::txn_weight(&reply);
+            return Ok(self.counted(convert::txn_response(&reply, header), bytes, None));
         }
         self.aside(caller, move || {
             let reply = read(&txn)?;
@@ -389,6 +385,6 @@ impl Etcd {
 }
 
 /// Whether an operation reads so little that it needs no admission.
-pub(super) fn is_small(store: &KvStore, op: &KvOp) -> bool {
+fn is_small(store: &KvStore, op: &KvOp) -> bool {
     (store.read_bytes(op, FEW_KEYS)).is_some_and(|bytes| bytes < LARGE_BYTES)
 }
