@@ -9,6 +9,7 @@ pub(crate) type Opaque = *mut c_void;
 pub(crate) const OK: c_int = 0;
 pub(crate) const ERR: c_int = 1;
 
+const FLAG_TRANSACTION: c_int = 1 << 1;
 const FLAG_PRIMARY: c_int = 1 << 2;
 const FLAG_LOADING: c_int = 1 << 13;
 const FILTER_NOT_SELF: c_int = 1;
@@ -128,10 +129,18 @@ impl Server {
         }
     }
 
-    pub(crate) fn is_primary(&self) -> bool {
+    fn flags(&self) -> c_int {
         // SAFETY: the context is valid.
-        let flags = unsafe { (self.functions.flags)(self.context) };
-        flags & (FLAG_PRIMARY | FLAG_LOADING) == FLAG_PRIMARY
+        unsafe { (self.functions.flags)(self.context) }
+    }
+
+    pub(crate) fn is_primary(&self) -> bool {
+        self.flags() & (FLAG_PRIMARY | FLAG_LOADING) == FLAG_PRIMARY
+    }
+
+    /// Whether an `EXEC` is running.
+    pub(crate) fn is_in_transaction(&self) -> bool {
+        self.flags() & FLAG_TRANSACTION != 0
     }
 
     /// Runs a command of up to six words. `None` if it fails. Otherwise returns the second element

@@ -60,7 +60,10 @@ fn check_deadline() {
     if now() < DEADLINE.load(Relaxed) || IS_SEALED.load(Relaxed) {
         return;
     }
-    if let Some(server) = SERVER.get().filter(|it| it.is_primary()) {
+    // The filter also sees a script's calls. Refusing those of a script inside `EXEC` would leave
+    // the transaction half done.
+    let may_seal = |it: &&Server| it.is_primary() && !it.is_in_transaction();
+    if let Some(server) = SERVER.get().filter(may_seal) {
         IS_SEALED.store(true, Relaxed);
         if seal(server).is_none() {
             server.warn(c"the lease has run out, and writes cannot be refused: stopping");
