@@ -6,6 +6,7 @@ mod hosting;
 mod peers;
 mod redis;
 mod runner;
+mod state_file;
 
 use std::time::Duration;
 
@@ -64,7 +65,6 @@ pub(crate) struct Handle {
     pub(crate) shard: GroupName,
     pub(crate) ttl: Duration,
     pub(crate) published: watch::Receiver<Published>,
-    interval: Duration,
     questions: mpsc::Sender<(Question, oneshot::Sender<Status>)>,
 }
 
@@ -75,12 +75,12 @@ impl Handle {
         answered.await.ok()
     }
 
+    /// Waits for a new look at the database, which a step may just have restarted.
     pub(crate) async fn health(&self) -> NodeHealth {
-        // A step may just have restarted the database, so let the driver look again.
-        let mut published = self.published.clone();
-        let was_failing = published.borrow().view.own.problem.is_some();
-        let has_recovered = published.wait_for(|it| was_failing && it.view.own.problem.is_none());
-        drop(tokio::time::timeout(2 * self.interval, has_recovered).await);
+        let (mut published, since) = (self.published.clone(), quorate_client::boot_time());
+        let is_checked = published.wait_for(|it| it.view.checked_at >= since);
+        // After a TTL, the silence itself is the problem.
+        drop(tokio::time::timeout(self.ttl.mul_f32(1.1), is_checked).await);
         let problem = self.published.borrow().view.own.problem.clone();
         problem.map_or(NodeHealth::Passing, NodeHealth::Failing)
     }

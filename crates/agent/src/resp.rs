@@ -12,8 +12,10 @@ pub use tls::TlsFiles;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// Size limit of a client's request, and of a reply that the agent reads.
+/// Size limit of a client's request.
 const FRAME_BYTES_MAX: usize = 64 * 1024;
+/// Size limit of a reply. `INFO` has a line for each logical database with keys.
+const REPLY_BYTES_MAX: usize = 16 << 20;
 /// The decoder recurses into arrays. Limiting the asterisks that it sees bounds its stack.
 const ARRAYS_MAX: usize = 64;
 
@@ -77,12 +79,9 @@ fn invalid(why: impl Into<String>) -> io::Error {
 }
 
 /// The first frame and its length, if it is complete. A line that is no frame is split into words.
-fn decode(buffer: &[u8]) -> io::Result<Option<(Frame, usize)>> {
+fn decode(buffer: &[u8], bytes_max: usize) -> io::Result<Option<(Frame, usize)>> {
     let mut stars = (0..buffer.len()).filter(|at| buffer[*at] == b'*');
-    let end = stars
-        .nth(ARRAYS_MAX)
-        .unwrap_or(usize::MAX)
-        .min(FRAME_BYTES_MAX);
+    let end = stars.nth(ARRAYS_MAX).unwrap_or(usize::MAX).min(bytes_max);
     let window = &buffer[..end.min(buffer.len())];
     let decoded = match window.first() {
         Some(b'*' | b'$' | b'+' | b'-' | b':') => redis_protocol::resp2::decode::decode(window)
@@ -99,7 +98,7 @@ fn decode(buffer: &[u8]) -> io::Result<Option<(Frame, usize)>> {
     };
     match decoded {
         None if buffer.len() >= end => Err(invalid(format!(
-            "Protocol error: a request may have {FRAME_BYTES_MAX} bytes and {ARRAYS_MAX} asterisks"
+            "Protocol error: a request may have {bytes_max} bytes and {ARRAYS_MAX} asterisks"
         ))),
         decoded => Ok(decoded),
     }
@@ -109,12 +108,16 @@ fn decode(buffer: &[u8]) -> io::Result<Option<(Frame, usize)>> {
 pub struct Connection {
     stream: Box<dyn Stream>,
     buffer: Vec<u8>,
+    bytes_max: usize,
 }
 
 impl Connection {
     pub(crate) fn new(stream: Box<dyn Stream>) -> Self {
-        let buffer = Vec::new();
-        Self { stream, buffer }
+        Self {
+            stream,
+            buffer: Vec::new(),
+            bytes_max: FRAME_BYTES_MAX,
+        }
     }
 
     /// Connects and logs in. It has no timeout.
@@ -128,6 +131,7 @@ impl Connection {
             Some(files) => files.connect(address, stream).await?,
             None => Box::new(stream),
         });
+        connection.bytes_max = REPLY_BYTES_MAX;
         if let Some(password) = &login.password {
             let user = login.user.as_deref().unwrap_or("default");
             connection.call(&["AUTH", user, password]).await?;
@@ -141,7 +145,7 @@ impl Connection {
     /// The connection has ended, or the frame is malformed or too large.
     pub async fn read(&mut self) -> io::Result<Frame> {
         loop {
-            if let Some((frame, length)) = decode(&self.buffer)? {
+            if let Some((frame, length)) = decode(&self.buffer, self.bytes_max)? {
                 self.buffer.drain(..length);
                 return Ok(frame);
             }
@@ -173,11 +177,24 @@ impl Connection {
     /// Those of [`read`](Self::read). If the server refuses the command, the kind is `Other`, and
     /// the connection is still good.
     pub async fn call(&mut self, words: &[&str]) -> io::Result<Frame> {
-        self.send(&[words]).await?;
-        match self.read().await? {
-            Frame::Error(why) => Err(io::Error::other(format!("{}: {why}", words[0]))),
-            frame => Ok(frame),
+        let mut replies = self.call_all(&[words]).await?;
+        replies.pop().expect("each command has a reply")
+    }
+
+    /// Runs commands in one round trip. The inner errors are the server's refusals.
+    pub(crate) async fn call_all(
+        &mut self,
+        commands: &[&[&str]],
+    ) -> io::Result<Vec<io::Result<Frame>>> {
+        self.send(commands).await?;
+        let mut replies = Vec::new();
+        for words in commands {
+            replies.push(match self.read().await? {
+                Frame::Error(why) => Err(io::Error::other(format!("{}: {why}", words[0]))),
+                frame => Ok(frame),
+            });
         }
+        Ok(replies)
     }
 }
 
@@ -187,6 +204,7 @@ mod tests {
 
     #[test]
     fn deep_or_large_requests_are_refused_and_long_pipelines_are_not() {
+        let decode = |bytes: &[u8]| decode(bytes, FRAME_BYTES_MAX);
         assert!(decode("*1\r\n".repeat(10_000).as_bytes()).is_err());
         assert!(decode(&[b'x'; FRAME_BYTES_MAX]).is_err());
         assert_eq!(

@@ -67,9 +67,6 @@ pub async fn serve(
         parts.push(serve_steps(client, steps, ttl, stopped()).boxed_local());
         parts.push(runner.run(stopped()).boxed_local());
     }
-    if !first.commands.is_empty() {
-        parts.push(serve_steps(client, config, ttl, stopped()).boxed_local());
-    }
     // After one part's error, primaries still hand over.
     let parts = parts.into_iter().map(|it| {
         it.inspect(|result| {

@@ -1,8 +1,9 @@
 //! The state machine of one managed database. `lead` has the primary's part, `follow` a replica's,
-//! and `view` what they show.
+//! `sync` judges how far a copy is behind, and `view` is what they show.
 
 mod follow;
 mod lead;
+mod sync;
 mod view;
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use crate::status::{Question, Serving, Status};
 use crate::stored::Stored;
 use follow::Poll;
 use lead::{Lead, Stopping};
+use sync::SyncState;
 
 /// How often the database and the peers are asked while a client waits for the outcome.
 const HASTE: Duration = Duration::from_millis(4);
@@ -66,6 +68,8 @@ struct Database {
     seen: Option<Seen>,
     /// Why the last finished order failed.
     outage: Option<Outage>,
+    /// When the last finished order was given.
+    checked_at: Time,
 }
 
 #[derive(Debug)]
@@ -101,6 +105,8 @@ struct Hosting {
     /// The priority with which this session stands.
     priority: Option<i32>,
     report_at: Time,
+    /// The session is over, and this is kept for a primary that goes on by promises.
+    is_lost: bool,
 }
 
 /// When peers were last asked, and what they know of this node.
@@ -134,8 +140,7 @@ pub struct Manager {
     stopping: Option<Stopping>,
     stopped: FencingToken,
     promised_until: Time,
-    /// When this copy was last seen in sync.
-    synced_at: Option<Time>,
+    sync: SyncState,
     outputs: Vec<Output>,
 }
 
@@ -156,7 +161,7 @@ impl Manager {
             stopping: (stored.led > FencingToken::ZERO).then(|| Stopping::inherited(&stored, now)),
             stopped: FencingToken::ZERO,
             promised_until: now + Duration::from_millis(promised),
-            synced_at: None,
+            sync: SyncState::default(),
             outputs: Vec::new(),
             stored,
         }
@@ -179,7 +184,14 @@ impl Manager {
         self.hosting.report_at = now;
     }
 
-    /// The session is over, or no longer has a replica.
+    /// The servers have ended the session. A primary goes on as if it were cut off from them, until
+    /// its promises end: its replicas may be unable to reach the servers and answer a poll.
+    pub fn on_session_lost(&mut self) {
+        self.hosting.lease = Default::default();
+        self.hosting.is_lost = true;
+    }
+
+    /// The agent has closed the session, or that no longer has a replica.
     pub fn on_unassigned(&mut self, now: Time) {
         self.stop_leading(now);
         self.hosting = Hosting::default();
@@ -222,7 +234,7 @@ impl Manager {
     /// If there was none.
     pub fn on_result(&mut self, now: Time, result: Result<Observation, Outage>) {
         let ordered_at = self.database.order.as_ref().expect("it was ordered").1;
-        self.database.is_busy = false;
+        (self.database.is_busy, self.database.checked_at) = (false, ordered_at);
         match result {
             Ok(it) => {
                 self.database.outage = None;
@@ -240,6 +252,9 @@ impl Manager {
     pub fn step(&mut self, now: Time) -> Vec<Output> {
         self.note_observation(now);
         self.step_lead(now);
+        if self.hosting.is_lost && self.lead.is_none() {
+            self.hosting = Hosting::default();
+        }
         self.answer_poll(now);
         self.report_copy(now);
         self.order(now);
@@ -262,6 +277,7 @@ impl Manager {
             order_at.map(|(_, at)| *at + self.order_interval(now)),
             self.gossip.asked_at.map(|at| at + self.ask_interval()),
             self.lead.as_ref().and_then(|_| self.silent_at()),
+            self.lead.as_ref().map(|_| self.writable_until()),
             is_waiting.then(|| now + 5 * HASTE),
         ];
         let later = times.into_iter().flatten().filter(|at| *at > now);
@@ -272,6 +288,9 @@ impl Manager {
     /// handovers, and operations count it as down.
     #[must_use]
     pub fn wants_session(&self, now: Time) -> bool {
+        if self.hosting.is_lost {
+            return false;
+        }
         if self.has_tenure() {
             return true;
         }
@@ -317,12 +336,10 @@ impl Manager {
         };
         self.stored.observe(&seen.it, || id);
         if self.stored.data() != before {
-            self.synced_at = None;
+            self.sync = SyncState::default();
             self.hosting.report_at = now;
         }
-        if self.is_in_sync(now) {
-            self.synced_at = Some(now);
-        }
+        self.note_sync(now);
     }
 
     /// Why the agent leaves a database alone that it has never managed.
@@ -432,7 +449,7 @@ impl Manager {
             self.stopped,
             self.serving(now),
             self.stored.lineages.len(),
-            self.problem(now).is_none() && self.is_in_sync(now),
+            self.problem(now).is_none() && self.is_connected(now),
         );
         let has_news = news != self.gossip.told;
         if has_news || (self.gossip.asked_at).is_none_or(|at| now >= at + self.ask_interval()) {

@@ -51,6 +51,8 @@ pub struct Status {
     pub data: Option<DataId>,
     /// The database's last known address.
     pub address: Option<String>,
+    /// Its process, if the driver can tell that from all others.
+    pub server_id: Option<String>,
     /// `None` while the database does not answer.
     pub role: Option<Role>,
     /// `None` while it is not known.
@@ -78,6 +80,8 @@ pub struct Status {
 pub struct View {
     /// This agent.
     pub own: Status,
+    /// When the driver began its last finished look at the database.
+    pub checked_at: Time,
     /// The last answer of each other agent. The role of a silent one is `None`.
     pub peers: Vec<Status>,
     /// The primary's address, and until when that may be said.

@@ -143,14 +143,26 @@ impl Stored {
     /// The position with which this copy may vote.
     pub(crate) fn position(&self, log: &Log) -> Option<DataPosition> {
         self.exact_position(log).or_else(|| {
-            let Log::History { id, is_empty, .. } = log else {
+            let Log::History {
+                id,
+                offset,
+                is_empty,
+            } = log
+            else {
                 return None;
             };
             // Such a copy has confirmed nothing, so this only ranks the survivors of a cold start:
             // the last primary first, then its followers.
-            let rank = DataPosition {
-                token: self.joined,
-                offset: u64::from(self.led >= self.joined),
+            let rank = match *offset {
+                // An offset in an unknown history is from a file older than all known tenures.
+                Some(offset @ 2..) => DataPosition {
+                    token: FencingToken::ZERO,
+                    offset,
+                },
+                _ => DataPosition {
+                    token: self.joined,
+                    offset: u64::from(self.led >= self.joined),
+                },
             };
             let is_origin = self.copy.as_ref()?.origin.as_ref() == Some(id);
             is_origin.then(|| {

@@ -199,6 +199,16 @@ pub(crate) fn check(config: &Config) -> Result<(), ConfigError> {
             });
         checked.map_err(|why| ConfigError::Table(format!("databases.{name}"), why))?;
     }
+    // Those would be of another node, whose steps would neither drain nor count the databases.
+    let own = [
+        ("commands", !config.commands.is_empty()),
+        ("health", config.health.is_some()),
+    ];
+    if let Some((table, _)) = own.iter().find(|it| it.1 && !config.databases.is_empty()) {
+        let why = "it cannot stand beside `databases`; give commands in \
+                   `databases.NAME.commands`, and the agent checks a database's health itself";
+        return Err(ConfigError::Table((*table).into(), why.into()));
+    }
     let checked = match (&config.sentinel, config.databases.is_empty()) {
         (Some(sentinel), false) => sentinel.check(),
         (Some(_), true) => Err("it needs `databases`".into()),

@@ -1,5 +1,7 @@
 //! The driver for any database: commands in the agent's file (docs/failover.md#the-driver-exec).
 
+use std::time::Duration;
+
 use quorate_client::{DataPosition, FencingToken, NodeName, Time, boot_time};
 use quorate_failover::{Log, Observation, Order, Outage, Role};
 
@@ -9,6 +11,7 @@ use crate::health::run_command;
 pub(super) struct Exec {
     config: ExecConfig,
     node: NodeName,
+    ttl: Duration,
     /// What the last commands have made of the database, unless any has failed since.
     role: Role,
     /// The tenure that it leads or follows.
@@ -29,10 +32,11 @@ fn parse_position(text: &str) -> Option<(String, DataPosition)> {
 }
 
 impl Exec {
-    pub(super) fn new(config: ExecConfig, node: NodeName) -> Self {
+    pub(super) fn new(config: ExecConfig, node: NodeName, ttl: Duration) -> Self {
         Self {
             config,
             node,
+            ttl,
             role: Role::Unknown,
             token: FencingToken::ZERO,
             copy: None,
@@ -118,9 +122,19 @@ impl Exec {
         Ok(())
     }
 
-    async fn observe(&mut self) -> Result<Observation, String> {
-        self.run("health", &self.config.health, &[]).await?;
-        let (run, position) = self.position().await?;
+    /// A check that hangs must not hold up the order to stop a primary.
+    async fn observe(&mut self, order: &Order) -> Result<Observation, String> {
+        let limit = match order {
+            Order::Lead { until, .. } | Order::Quiesce { until } => until.since(boot_time()),
+            _ => self.ttl,
+        };
+        let check = async {
+            self.run("health", &self.config.health, &[]).await?;
+            self.position().await
+        };
+        let checked = tokio::time::timeout(limit, check).await;
+        let (run, position) =
+            checked.map_err(|_| "`health` and `position` do not end within the TTL")??;
         if self.copy.replace(run.clone()).is_some_and(|it| it != run) {
             self.role = Role::Unknown;
         }
@@ -138,8 +152,8 @@ impl Exec {
     pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Observation, Outage> {
         let result = match self.change_role(order).await {
             Err(why) => Err(Outage::Unknown(why)),
-            Ok(()) if *order == Order::Park => self.observe().await.map_err(Outage::Stopped),
-            Ok(()) => self.observe().await.map_err(Outage::Unknown),
+            Ok(()) if *order == Order::Park => self.observe(order).await.map_err(Outage::Stopped),
+            Ok(()) => self.observe(order).await.map_err(Outage::Unknown),
         };
         if result.is_err() {
             self.role = Role::Unknown;

@@ -16,6 +16,14 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer than a handover. It ends by itself if the agent dies.
 const PAUSE: Duration = Duration::from_secs(4);
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(1);
+const SETTINGS: [&str; 6] = [
+    "CONFIG",
+    "GET",
+    "replica-announce-ip",
+    "replica-announce-port",
+    "replica-priority",
+    "replica-read-only",
+];
 const FENCE: &str = "QUORATE.FENCE";
 
 pub(super) struct Redis {
@@ -51,8 +59,10 @@ struct Server {
     connection: Connection,
     run: String,
     pid: Option<u32>,
-    /// A reading of the module's clock, and a later one of ours. `None` without the module.
+    /// A time that the module's clock had reached by a reading of ours. `None` without the module.
     clocks: Option<(i64, Time)>,
+    /// Why it refuses writes, as it does when it cannot save.
+    refusal: Option<io::Error>,
     settings: BTreeMap<String, String>,
     settings_at: Time,
 }
@@ -123,60 +133,75 @@ impl Server {
                 .ok()
                 .filter(|it| is_running(*it) == Some(true)),
             clocks: None,
+            refusal: None,
             settings: BTreeMap::new(),
             settings_at: Time::ZERO,
         };
-        match server.call_fence(-1).await {
+        let reply = server.connection.call(&[FENCE, "-1"]).await;
+        match reply.and_then(|it| server.note_clock(&it)) {
             Err(error) if !error.to_string().contains("unknown command") => Err(error),
             _ => Ok(server),
         }
     }
 
-    async fn call_fence(&mut self, deadline: i64) -> io::Result<()> {
-        let Frame::Integer(theirs) = self
-            .connection
-            .call(&[FENCE, &deadline.to_string()])
-            .await?
-        else {
+    /// A busy server answers late, so an older reading may be the better one.
+    fn note_clock(&mut self, reply: &Frame) -> io::Result<()> {
+        let Frame::Integer(theirs) = *reply else {
             return Err(io::Error::other(format!("{FENCE} has not returned a time")));
         };
-        self.clocks = Some((theirs, boot_time()));
+        let now = boot_time();
+        self.clocks = Some((theirs.max(self.module_time(now).unwrap_or(0)), now));
         Ok(())
     }
 
-    /// Converts the deadline to the module's clock, which may differ, as in containers. That clock
-    /// was read before ours, so the deadline can only be early.
-    async fn set_deadline(&mut self, until: Time) -> io::Result<()> {
-        if self.clocks.is_none() {
-            return Ok(());
-        }
-        if self
-            .clocks
-            .is_some_and(|(_, ours)| boot_time().since(ours) > SETTINGS_INTERVAL)
-        {
-            self.call_fence(-1).await?;
-        }
-        let (theirs, ours) = self.clocks.expect("it has the module");
-        let left = i64::try_from(until.since(ours).as_nanos()).unwrap_or(0);
-        self.call_fence(if left > 0 { theirs + left } else { 0 })
-            .await
+    /// Converts a time to the module's clock, which may differ, as in containers. The result can
+    /// only be early, even if that clock is 1 % slower.
+    fn module_time(&self, time: Time) -> Option<i64> {
+        let (theirs, ours) = self.clocks?;
+        let later = i64::try_from(time.since(ours).as_nanos()).unwrap_or(0);
+        Some(if later > 0 {
+            theirs + later / 100 * 99
+        } else {
+            0
+        })
     }
 
-    async fn read_settings(&mut self) -> io::Result<()> {
-        let names = [
-            "CONFIG",
-            "GET",
-            "replica-announce-ip",
-            "replica-announce-port",
-            "replica-priority",
-            "replica-read-only",
-        ];
-        if let Frame::Array(items) = self.connection.call(&names).await? {
+    async fn set_deadline(&mut self, until: Time) -> io::Result<()> {
+        if let Some(deadline) = self.module_time(until) {
+            let words = [FENCE, &deadline.to_string()];
+            self.connection.call(&words).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads the server's state and extends its fence in one round trip, because each trip waits
+    /// for other clients' slow commands.
+    async fn exchange(&mut self, until: Option<Time>) -> io::Result<Info> {
+        let deadline = until.and_then(|it| self.module_time(it));
+        let fence = [FENCE, &deadline.unwrap_or(-1).to_string()];
+        let reads_settings = boot_time() >= self.settings_at + SETTINGS_INTERVAL;
+        let mut commands: Vec<&[&str]> = Vec::new();
+        commands.extend(self.clocks.map(|_| fence.as_slice()));
+        commands.extend(reads_settings.then_some(SETTINGS.as_slice()));
+        commands.push(&["PING"]);
+        commands.push(&["INFO", "replication", "persistence", "keyspace"]);
+        let mut replies = self.connection.call_all(&commands).await?;
+        let mut last = || replies.pop().expect("each command has a reply");
+        let info = Info(text_of(&last()?));
+        if info.text("loading") == "1" || info.text("async_loading") == "1" {
+            return Err(io::Error::other("it loads its data"));
+        }
+        // A replica with `replica-serve-stale-data no` answers MASTERDOWN, and is not faulty.
+        self.refusal = (last().err()).filter(|it| !it.to_string().contains("MASTERDOWN"));
+        if reads_settings && let Frame::Array(items) = last()? {
             let pairs = items.chunks_exact(2);
             self.settings = pairs.map(|it| (text_of(&it[0]), text_of(&it[1]))).collect();
+            self.settings_at = boot_time();
         }
-        self.settings_at = boot_time();
-        Ok(())
+        if self.clocks.is_some() {
+            self.note_clock(&last()?)?;
+        }
+        Ok(info)
     }
 
     /// A setting, unless it is empty or 0.
@@ -185,15 +210,8 @@ impl Server {
         value.filter(|it| !matches!(*it, "" | "0"))
     }
 
-    async fn observe(&mut self, address: &str) -> io::Result<Observation> {
-        if boot_time() >= self.settings_at + SETTINGS_INTERVAL {
-            self.read_settings().await?;
-        }
-        let sections = ["INFO", "replication", "persistence", "keyspace"];
-        let info = Info(text_of(&self.connection.call(&sections).await?));
-        if info.text("loading") == "1" || info.text("async_loading") == "1" {
-            return Err(io::Error::other("it loads its data"));
-        }
+    async fn observe(&mut self, address: &str, until: Option<Time>) -> io::Result<Observation> {
+        let info = self.exchange(until).await?;
         let (host, port) = split_address(address).expect("the file was checked");
         let host = self.setting("replica-announce-ip").unwrap_or(host);
         let port = self
@@ -222,15 +240,6 @@ impl Server {
             priority: priority.map_or(i32::MIN, |it| -it),
             has_fence: self.clocks.is_some(),
         })
-    }
-
-    /// A server that cannot save refuses writes, and `PING` too.
-    async fn check_disk(&mut self) -> io::Result<()> {
-        match self.connection.call(&["PING"]).await {
-            // A replica with `replica-serve-stale-data no` answers MASTERDOWN, and is not faulty.
-            Err(error) if !error.to_string().contains("MASTERDOWN") => Err(error),
-            _ => Ok(()),
-        }
     }
 
     async fn close_clients(&mut self) -> io::Result<()> {
@@ -262,7 +271,7 @@ impl Server {
         self.unpause(clients).await
     }
 
-    /// Returns whether the role may have changed.
+    /// Call it after the order's deadline was set. Returns whether the role may have changed.
     async fn carry_out(
         &mut self,
         order: &Order,
@@ -293,19 +302,16 @@ impl Server {
                     self.close_clients().await?;
                 }
             }
-            (Order::Lead { until, .. }, Role::Primary) => {
-                self.set_deadline(*until).await?;
+            (Order::Lead { .. }, Role::Primary) => {
                 self.unpause(clients).await?;
                 return Ok(false);
             }
             (Order::Lead { until, .. }, Role::Parked) if boot_time() < *until => {
-                self.set_deadline(*until).await?;
                 self.connection.call(&["REPLICAOF", "NO", "ONE"]).await?;
                 // Clients that connected to read from a replica must reconnect to another.
                 self.close_clients().await?;
             }
-            (Order::Quiesce { until }, Role::Primary) => {
-                self.set_deadline(*until).await?;
+            (Order::Quiesce { .. }, Role::Primary) => {
                 clients.paused_until = Some(boot_time() + PAUSE);
                 let ms = PAUSE.as_millis().to_string();
                 self.connection
@@ -362,20 +368,24 @@ impl Redis {
     async fn use_server(&mut self, mut server: Server, order: &Order) -> io::Result<Observation> {
         let (address, clients) = (&self.config.address, &mut self.clients);
         let result: io::Result<Observation> = async {
-            let mut seen = server.observe(address).await?;
             let order = if server.run == self.run {
                 order
             } else {
                 &Order::Observe
             };
-            if let Err(error) = server.check_disk().await {
+            let until = match order {
+                Order::Lead { until, .. } | Order::Quiesce { until } => Some(*until),
+                _ => None,
+            };
+            let mut seen = server.observe(address, until).await?;
+            if let Some(error) = server.refusal.take() {
                 if *order == Order::Park {
                     server.carry_out(order, &seen.role, clients).await?;
                 }
                 return Err(error);
             }
             if server.carry_out(order, &seen.role, clients).await? {
-                seen = server.observe(address).await?;
+                seen = server.observe(address, None).await?;
             }
             let is_paused = clients.paused_until.is_some_and(|it| boot_time() < it);
             if is_paused && seen.role == Role::Primary && matches!(order, Order::Quiesce { .. }) {

@@ -1,18 +1,15 @@
 //! Feeds one database's [`Manager`], and carries out what it decides.
 
 use std::collections::BTreeMap;
-use std::fs::{DirBuilder, File};
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
-use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_client::api::GroupDetail;
 use quorate_client::{
-    Client, FencingToken, GroupName, Leadership, NodeName, NodeSpec, ReplicaDirective,
-    ReplicaReport, Session, SessionEvent, SessionOptions, Time, boot_time,
+    Cause, Client, FencingToken, GroupName, Leadership, LostCause, NodeName, NodeSpec,
+    ReplicaDirective, ReplicaReport, Session, SessionEvent, SessionOptions, Time, boot_time,
 };
 use quorate_failover::{
     Manager, Observation, Order, Outage, Output, Question, Role, Settings, Status, Stored,
@@ -25,9 +22,9 @@ use super::exec::Exec;
 use super::hosting::{Hosting, Input, read_group};
 use super::peers::{Asked, Peer};
 use super::redis::Redis;
+use super::state_file::StateFile;
 use super::{FIRST_PRIMARY_LABEL, Handle, PAUSED_LABEL, Published, setting, shard_of};
 use crate::config::Config;
-use crate::journal::write_durably;
 use crate::log::log;
 use crate::resp::Login;
 use crate::serve::AgentError;
@@ -70,8 +67,7 @@ pub(crate) struct Runner {
     handle: Handle,
     node: NodeName,
     manager: Manager,
-    /// The file of [`Stored`], and the lock that keeps a second agent out.
-    state: (PathBuf, File),
+    state: Arc<StateFile>,
     orders: mpsc::UnboundedSender<Order>,
     inputs: Inputs,
     peers: Peers,
@@ -80,30 +76,15 @@ pub(crate) struct Runner {
     tasks: JoinSet<()>,
 }
 
-fn open_state(path: &Path) -> io::Result<(Stored, File)> {
-    let directory = path.parent().expect("it has a name");
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(directory)?;
-    let lock = File::create(path.with_extension("lock"))?;
-    lock.try_lock()
-        .map_err(|_| io::Error::other("another agent manages this database"))?;
-    match std::fs::read(path) {
-        Ok(bytes) => Ok((serde_json::from_slice(&bytes)?, lock)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok((Stored::default(), lock)),
-        Err(error) => Err(error),
-    }
-}
-
 async fn drive(
     config: DatabaseConfig,
     node: NodeName,
     mut orders: mpsc::UnboundedReceiver<Order>,
     results: mpsc::UnboundedSender<Result<Observation, Outage>>,
 ) {
+    let ttl = config.ttl();
     let mut redis = config.redis.map(Redis::new);
-    let mut exec = config.exec.map(|it| Exec::new(it, node));
+    let mut exec = config.exec.map(|it| Exec::new(it, node, ttl));
     while let Some(order) = orders.recv().await {
         let result = match (&mut redis, &mut exec) {
             (Some(redis), _) => redis.carry_out(&order).await,
@@ -152,7 +133,7 @@ impl Runner {
             AgentError::State("~/.local/state".into(), io::Error::other("HOME is not set"))
         })?;
         let path = directory.join(format!("databases/{}.json", file_name(&own.node)));
-        let (stored, lock) = open_state(&path).map_err(|it| AgentError::State(path.clone(), it))?;
+        let (state, stored) = StateFile::open(&path).map_err(|it| AgentError::State(path, it))?;
         let interval = if database.redis.is_some() {
             REDIS_INTERVAL
         } else {
@@ -194,12 +175,11 @@ impl Runner {
                 shard,
                 ttl,
                 published: published.subscribe(),
-                interval,
                 questions: question,
             },
             node,
             manager,
-            state: (path, lock),
+            state: Arc::new(state),
             orders,
             inputs: Inputs {
                 results,
@@ -332,7 +312,6 @@ impl Runner {
     }
 
     fn end_session(&mut self) {
-        self.manager.on_unassigned(boot_time());
         (self.backbone.session, self.backbone.leadership) = (None, None);
         drop(self.backbone.hosting.take().map(Hosting::close));
     }
@@ -343,6 +322,7 @@ impl Runner {
             Some(Input::Event(event)) => self.on_event(event),
             None => {
                 log(&format!("{}: the session was lost", self.handle.set));
+                self.manager.on_session_lost();
                 self.end_session();
             }
         }
@@ -386,6 +366,11 @@ impl Runner {
                 self.manager.on_revoked(now, leadership.fencing_token());
                 self.backbone.leadership = Some(leadership);
             }
+            // The session's end follows.
+            SessionEvent::Lost {
+                cause: LostCause::SessionGone | LostCause::Ended(Cause::Expired),
+                ..
+            } => {}
             SessionEvent::Lost { tenure, .. } => {
                 if let Some(lost) = self
                     .backbone
@@ -438,7 +423,7 @@ impl Runner {
         }
         for output in self.manager.step(boot_time()) {
             match output {
-                Output::Store(stored) => self.store(&stored).await?,
+                Output::Store(stored) => self.store(stored).await?,
                 Output::Order(order) => drop(self.orders.send(order)),
                 Output::Report(report) => self.report(report),
                 Output::Release(token) => drop(self.leadership(token).map(|it| it.release(None))),
@@ -454,21 +439,21 @@ impl Runner {
                 let (client, options) = (backbone.client.clone(), backbone.options.clone());
                 backbone.hosting = Some(Hosting::start(client, options, self.handle.set.clone()));
             }
-            (false, Some(_)) => self.end_session(),
+            (false, Some(_)) => {
+                self.manager.on_unassigned(boot_time());
+                self.end_session();
+            }
             _ => {}
         }
         self.publish();
         Ok(())
     }
 
-    async fn store(&self, stored: &Stored) -> Result<(), AgentError> {
-        let (path, bytes) = (
-            self.state.0.clone(),
-            serde_json::to_vec(stored).expect("it is plain data"),
-        );
-        let written = tokio::task::spawn_blocking(move || write_durably(&path, &bytes)).await;
+    async fn store(&self, stored: Stored) -> Result<(), AgentError> {
+        let state = Arc::clone(&self.state);
+        let written = tokio::task::spawn_blocking(move || state.write(&stored)).await;
         let written = written.unwrap_or_else(|panic| Err(io::Error::other(panic)));
-        written.map_err(|error| AgentError::State(self.state.0.clone(), error))
+        written.map_err(|error| AgentError::State(self.state.path.clone(), error))
     }
 
     fn publish(&self) {

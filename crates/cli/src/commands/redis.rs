@@ -2,9 +2,10 @@
 //! are agents (docs/redis.md).
 
 mod import;
+mod ports;
 mod status;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_agent::database::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, node_of, setting, shard_of};
 use quorate_client::api::GroupDetail;
@@ -71,6 +72,8 @@ struct SwitchArgs {
     /// The next primary; by default the election chooses it.
     #[arg(long, value_name = "NODE")]
     to: Option<String>,
+    #[command(flatten)]
+    ports: ports::PortArgs,
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -294,9 +297,44 @@ async fn switch(context: &Context, args: &SwitchArgs) -> anyhow::Result<u8> {
         .map(|it| set.node(it))
         .transpose()?
         .map(String::from);
-    TransferArgs::handover(set.shard.into(), to, args.set.careful)
-        .run(context)
+    TransferArgs::handover(set.shard.to_string(), to, args.set.careful)
+        .run_and_verify(context, async |node| {
+            await_promotion(context, args, &set, node).await
+        })
         .await
+}
+
+/// An election says nothing of the database: its promotion can still fail.
+async fn await_promotion(
+    context: &Context,
+    args: &SwitchArgs,
+    set: &Set,
+    node: &NodeName,
+) -> anyhow::Result<()> {
+    let (client, began) = (context.client()?, Instant::now());
+    let replica = (node.clone(), ReplicaStatus::Leads);
+    let why = loop {
+        let group = set.group(&client).await?;
+        let is_elected = group.group.state.leader() == Some(node);
+        match args.ports.ask(set, &group, &replica).await {
+            Ok(status) if status.serving.is_some() => return Ok(()),
+            _ if !is_elected => break "it has lost its tenure again".into(),
+            Err(why) => {
+                eprintln!("note: {node} is elected, but its promotion is not confirmed: {why}");
+                return Ok(());
+            }
+            Ok(status) if began.elapsed() >= context.timeout() => {
+                break (status.problem).unwrap_or_else(|| "it is not promoted yet".into());
+            }
+            Ok(_) => tokio::time::sleep(LOOK_INTERVAL / 10).await,
+        }
+    };
+    let message = format!("{node} was elected, but takes no writes: {why}");
+    let hint = format!(
+        "see its agent's log, and `quorate redis status {}`",
+        set.name
+    );
+    Err(Failure::new(Code::Failed, message).with_hint(hint).into())
 }
 
 async fn check_not_paused(set: &Set, client: &Client) -> anyhow::Result<()> {

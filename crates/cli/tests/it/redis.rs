@@ -629,6 +629,16 @@ fn agent_leaves_a_foreign_primary_alone_and_refuses_wrong_files() {
             "redis.address = 'db:1'",
             "set `announce`",
         ),
+        (
+            "[health]\nrun = ['true']",
+            "redis.address = 'db:1'",
+            "beside `databases`",
+        ),
+        (
+            "[commands.x]\nrun = ['true']",
+            "redis.address = 'db:1'",
+            "beside `databases`",
+        ),
         ("tls.ca = 'none.pem'", "redis.address = 'db:1'", "none.pem"),
     ] {
         set.configure_agent(0, sentinel, database);
@@ -685,4 +695,95 @@ fn only_replica_is_replaced_after_its_host_is_lost() {
     set.run(&["remove", "db", "n1"]).ok();
     set.wait_well();
     assert_eq!(set.redis(2, &["get", "first"]), "1");
+}
+
+#[test]
+fn fence_lets_a_transaction_end_whole() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    set.nodes[0].agent = None;
+    let mut client = TcpStream::connect(("127.0.0.1", set.nodes[0].port)).unwrap();
+    // The script outlasts the fence's deadline, and writes only then.
+    let script = "local t = redis.call('time')[1] + 4 \
+                  repeat until redis.call('time')[1] + 0 >= t redis.call('set', 'b', 1)";
+    let requests =
+        format!("MULTI\r\nSET a 1\r\nEVAL \"{script}\" 0\r\nEXEC\r\nSET c 1\r\nQUIT\r\n");
+    client.write_all(requests.as_bytes()).unwrap();
+    drop(std::io::read_to_string(client));
+    let found = ["a", "b", "c"].map(|it| set.redis(0, &["exists", it]));
+    assert_eq!(found, ["1", "1", "0"]);
+}
+
+#[test]
+fn replica_whose_link_is_up_but_carries_nothing_is_unhealthy_and_stalls_no_switch() {
+    if !has_redis() {
+        return;
+    }
+    let set = Set::started(3);
+    set.redis(2, &["client", "pause", "60000", "write"]);
+    set.redis(0, &["set", "k", "1"]);
+    eventually("the primary's agent has seen the write", || {
+        let said = set.run(&["status", "db", "-o", "json"]);
+        let status: Value = serde_json::from_str(&said.out).ok()?;
+        (status["replicas"][2]["lag_bytes"].as_u64()? > 20).then_some(())
+    });
+    set.cluster
+        .run(&["group", "transfer", "db/0000", "--to", "n2.db", "--no-wait"]);
+    eventually("it is unhealthy", || {
+        let status = set.run(&["status", "db"]);
+        (status.code == 1 && status.out.contains("not in sync")).then_some(())
+    });
+    assert!(
+        !set.redis(0, &["info", "commandstats"])
+            .contains("client|pause")
+    );
+}
+
+#[test]
+fn thousands_of_logical_databases_are_no_fault() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    (0..3).for_each(|n| set.configure_redis(n, &(module() + "databases 4000\n")));
+    set.create();
+    let fill = "for db = 0, 3999 do redis.call('select', db) redis.call('set', 'k', 1) end";
+    set.redis(set.wait_well(), &["eval", fill, "0"]);
+    set.run(&["switch", "db", "--to", "n1"]).ok();
+    assert_eq!(set.redis(1, &["-n", "3999", "incr", "k"]), "2");
+}
+
+#[test]
+fn switch_fails_if_its_successor_cannot_be_promoted() {
+    if !has_redis() {
+        return;
+    }
+    let set = Set::started(3);
+    let rights = [
+        "acl",
+        "setuser",
+        "default",
+        "-replicaof",
+        "+replicaof|127.0.0.1",
+    ];
+    assert_eq!(set.redis(1, &rights), "OK");
+    set.run(&["switch", "db", "--to", "n1"])
+        .fails(1, "takes no writes");
+}
+
+#[test]
+fn two_agents_of_one_server_are_reported() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    let address = format!("redis.address = 'localhost:{}'", set.nodes[1].port);
+    set.configure_agent(2, "", &address);
+    set.create();
+    eventually("it says so", || {
+        let status = set.run(&["status", "db"]);
+        (status.code == 1 && status.out.contains("manages the same database")).then_some(())
+    });
 }

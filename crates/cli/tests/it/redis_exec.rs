@@ -8,7 +8,7 @@ port=$1
 r() { redis-cli -e -p "$port" "$@"; }
 field() { r info "$1" | tr -d '\r' | sed -n "s/^$2://p"; }
 case $2 in
-health) r ping; [ "$QUORATE_ROLE" != primary ] || [ "$(field replication role)" = master ] ;;
+health) [ ! -e hangs ] || sleep 600; r ping; [ "$QUORATE_ROLE" != primary ] || [ "$(field replication role)" = master ] ;;
 position) token=$(r get token); echo "$(field server run_id) ${token:-0} $(field replication master_repl_offset)" ;;
 demote) r config set min-replicas-to-write 99 ;;
 stop_following) r replicaof 127.0.0.1 0 ;;
@@ -59,4 +59,9 @@ fn commands_switch_a_database_and_replace_its_dead_primary() {
     set.start_redis(2);
     set.wait_well();
     assert_eq!(set.redis(2, &["exists", "first", "second"]), "2");
+    // Its check hangs, but the database would go on taking writes.
+    let primary = set.wait_well();
+    std::fs::write(set.nodes[primary].home.join("hangs"), "").unwrap();
+    set.wait_primary(primary);
+    assert_ne!(set.redis(primary, &["set", "late", "1"]), "OK");
 }

@@ -108,11 +108,15 @@ impl Manager {
             };
         };
         let has_joined = self.position(now).map(|it| it.token) == Some(serving.token);
+        // A server that has restarted is parked by its module, not by an operator.
+        let may_be_by_hand = match seen.it.role {
+            Role::Following { .. } => true,
+            Role::Parked => self.sync.has_synced(),
+            _ => false,
+        };
         match leader.status.address.clone() {
             _ if !serving.admitted.contains(&self.settings.node) => Order::Park,
-            _ if self.wishes.is_paused && has_joined && !seen.it.role.may_take_writes() => {
-                Order::Observe
-            }
+            _ if self.wishes.is_paused && has_joined && may_be_by_hand => Order::Observe,
             Some(address) => Order::Follow {
                 token: serving.token,
                 address,

@@ -32,6 +32,8 @@ pub(super) struct Lead {
 struct Handover {
     successor: Option<NodeName>,
     deadline: Time,
+    /// The primary's position when it began.
+    start: Option<DataPosition>,
     /// Since when writes are held back.
     quiesced_at: Option<Time>,
 }
@@ -134,12 +136,13 @@ impl Manager {
 
     /// The servers ask for a handover.
     pub fn on_handover(&mut self, now: Time, token: FencingToken, successor: Option<NodeName>) {
-        let is_paused = self.wishes.is_paused;
+        let (is_paused, start) = (self.wishes.is_paused, self.position(now));
         match self.lead_of(token).filter(|_| !is_paused) {
             Some(lead) => {
                 lead.handover = Some(Handover {
                     successor,
                     deadline: now + HANDOVER_TIMEOUT,
+                    start,
                     quiesced_at: None,
                 });
             }
@@ -202,11 +205,29 @@ impl Manager {
 
     pub(super) fn stop_leading(&mut self, now: Time) {
         if let Some(lead) = self.lead.take() {
+            let ttl = self.settings.ttl;
+            let fenced_at = match self.has_fence() {
+                true => lead.deadline + ttl / DRIFT_DIVISOR,
+                // Only the order to park stops this database, so give that time.
+                false => now + ttl,
+            };
             self.stopping = Some(Stopping {
                 token: lead.token,
                 since: now,
-                fenced_at: Some(lead.deadline + self.settings.ttl / DRIFT_DIVISOR),
+                fenced_at: Some(fenced_at),
             });
+        }
+    }
+
+    fn has_fence(&self) -> bool {
+        (self.database.seen.as_ref()).is_some_and(|it| it.it.has_fence)
+    }
+
+    /// A database without a fence has to be parked before its time is over.
+    pub(super) fn writable_until(&self) -> Time {
+        match self.has_fence() {
+            true => self.safe_until(),
+            false => self.safe_until() - self.settings.ttl / 4,
         }
     }
 
@@ -236,7 +257,7 @@ impl Manager {
     pub(super) fn leader_order(&self, now: Time) -> Order {
         let lead = self.lead.as_ref().expect("the caller has checked it");
         // A peer's longer TTL must not delay a failover.
-        let until = self.safe_until().min(now + self.settings.ttl);
+        let until = self.writable_until().min(now + self.settings.ttl);
         // Nor must deadlines that a failing database was given after its last good answer.
         let until = until.min(self.silent_at().unwrap_or_default());
         let token = lead.token;
@@ -275,6 +296,7 @@ impl Manager {
             && token == self.stored.fence
             && self.is_member()
             && !follows
+            && (!self.hosting.is_lost || now < self.safe_until())
             && (self.wishes.is_paused || !self.is_down(now))
             && !self.wishes.leaves_at.is_some_and(is_late)
     }
@@ -355,7 +377,12 @@ impl Manager {
             });
         let has_caught_up = is_quiet && reached.is_some() && reached >= self.position(now);
         let is_overdue = now >= handover.deadline;
-        let must_go = handover.successor.is_none() || is_overdue && self.wishes.leaves_at.is_some();
+        let is_leaving = self.wishes.leaves_at.is_some();
+        let must_go = handover.successor.is_none() || is_overdue && is_leaving;
+        // A successor that needs half of the time for the earlier writes would only stall clients.
+        let is_close = reached.is_some()
+            && reached >= handover.start
+            && now + HANDOVER_TIMEOUT / 2 <= handover.deadline;
         if has_caught_up || must_go {
             return self.stop_leading(now);
         }
@@ -363,7 +390,7 @@ impl Manager {
         if is_overdue {
             lead.handover = None;
             self.outputs.push(Output::Decline(token));
-        } else if let Some(handover) = lead.handover.as_mut().filter(|_| reached.is_some()) {
+        } else if let Some(handover) = lead.handover.as_mut().filter(|_| is_close || is_leaving) {
             handover.quiesced_at.get_or_insert(now);
         }
     }

@@ -1,9 +1,9 @@
 //! What a manager shows to peers, clients and operators.
 
-use quorate_types::Time;
+use quorate_types::{NodeName, Time};
 
 use super::{Manager, Peer};
-use crate::driver::{Outage, Role};
+use crate::driver::{Log, Outage, Role};
 use crate::status::{Status, View};
 
 impl Manager {
@@ -14,6 +14,7 @@ impl Manager {
             shard: self.stored.shard,
             data: self.stored.data(),
             address: last.map(|it| it.address.clone()),
+            server_id: self.server_id().cloned(),
             role: last
                 .filter(|_| !self.is_down(now))
                 .map(|it| it.role.clone()),
@@ -29,30 +30,39 @@ impl Manager {
         }
     }
 
-    pub(super) fn is_in_sync(&self, now: Time) -> bool {
-        let is_linked = self.current(now).is_some_and(|it| it.it.role.is_linked());
-        let has_joined = self
-            .position(now)
-            .is_some_and(|it| it.token == self.stored.fence);
-        has_joined && (is_linked || self.serving(now).is_some())
+    /// Identifies the database's process. Another driver's `run` need not be unique.
+    fn server_id(&self) -> Option<&String> {
+        let seen = &self.database.seen.as_ref()?.it;
+        matches!(seen.log, Log::History { .. }).then_some(&seen.run)
+    }
+
+    /// Another agent that manages the same process.
+    fn twin(&self, now: Time) -> Option<&NodeName> {
+        let id = self.server_id()?;
+        let mut fresh = self.peers.values().filter(|it| self.is_fresh(now, it));
+        let twin = fresh.find(|it| it.status.server_id.as_ref() == Some(id))?;
+        Some(&twin.status.node)
     }
 
     /// Why this node cannot stand in for another.
     pub(super) fn problem(&self, now: Time) -> Option<String> {
         let seen = match (&self.database.seen, &self.database.outage) {
-            (Some(seen), _) if !self.is_down(now) => &seen.it,
+            (Some(seen), None) if !self.is_down(now) => &seen.it,
             (_, Some(Outage::Stopped(why) | Outage::Unknown(why))) => {
                 return Some(why.clone());
             }
             _ => return Some("the database does not answer".into()),
         };
-        // A new primary's followers need a moment, and without a primary nobody can do better.
-        let lags = |at: Time| now >= at + self.settings.ttl && self.leader(now).is_some();
+        if let Some(twin) = self.twin(now) {
+            return Some(format!(
+                "{twin} manages the same database; correct the address in one agent's file"
+            ));
+        }
         let problem = match self.reason_to_abstain(seen) {
             Some(reason) if !self.stored.is_managed => reason,
             _ if self.hosting.assignment.is_none() => "the servers have given it no replica",
             _ if !self.is_member() => "it is not a member of the replica set",
-            _ if self.synced_at.is_none_or(lags) => "it is not in sync with a primary",
+            _ if self.is_behind(now) => "it is not in sync with a primary",
             _ => return None,
         };
         Some(problem.into())
@@ -101,6 +111,7 @@ impl Manager {
                 && status.serving.is_none()
         };
         View {
+            checked_at: self.database.checked_at,
             answers_available: peers.iter().chain([&own]).filter(can_answer).count(),
             answers_needed: set.map(|it| it.answers_needed()),
             primary: self.primary(now),

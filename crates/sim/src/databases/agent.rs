@@ -285,7 +285,8 @@ impl World {
         let (lives, agent) = (self.backbone.heard_ms.contains_key(&key), self.agent(at));
         let Some(session) = agent.session.as_mut().filter(|_| lives) else {
             agent.session = None;
-            return agent.manager.on_unassigned(now);
+            agent.manager.on_session_lost();
+            return self.step(at);
         };
         let command = session.up.pop_front_if(|(due_ms, _)| *due_ms <= now_ms);
         let directive = session.down.pop_front_if(|(due_ms, _)| *due_ms <= now_ms);

@@ -47,9 +47,10 @@ impl World {
             .unwrap_or(TTL_MS);
         let until_ms = self.now_ms + self.random.u64(..longest_ms);
         let fault = match self.weather {
+            Weather::ServersAway if self.random.u8(..50) == 0 => 14,
             Weather::ServersAway => 0,
             Weather::Switches => 1,
-            _ => self.random.u8(..14),
+            _ => self.random.u8(..17),
         };
         self.trace(|| format!("FAULT {fault} at n{at} until {until_ms}"));
         match fault {
@@ -67,10 +68,51 @@ impl World {
                 .extend((0..=SERVERS).map(|it| ((at.min(it), at.max(it)), until_ms))),
             8 => self.restart_agent(at, until_ms),
             9..12 => self.freeze(at, until_ms),
+            14 => self.cut_from_servers(until_ms),
+            15 => self.restart_promisers(until_ms),
+            16 => self.resize_behind_a_cut(at, until_ms),
             _ if self.weather == Weather::Ruinous || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);
             }
             _ => {}
+        }
+    }
+
+    /// All hosts lose the servers, which go on, and the primary's host finds them first.
+    fn cut_from_servers(&mut self, until_ms: u64) {
+        let primary = self.writable().next();
+        for at in 0..HOSTS {
+            let until_ms = match self.weather {
+                _ if Some(at) == primary => until_ms,
+                // The poll that follows would stop writes for a moment.
+                Weather::ServersAway => FAULTY_MS.end,
+                _ => until_ms + self.random.u64(..2 * TTL_MS),
+            };
+            self.cuts.insert((at, SERVERS), until_ms);
+        }
+    }
+
+    /// A primary that only promises keep is cut off, and those who promised restart at once.
+    fn restart_promisers(&mut self, until_ms: u64) {
+        let Some(primary) = self.writable().next() else {
+            return;
+        };
+        if self.is_linked(primary, SERVERS) {
+            return self.cuts.extend([((primary, SERVERS), until_ms + TTL_MS)]);
+        }
+        for at in (0..HOSTS).filter(|it| *it != primary) {
+            self.cuts
+                .insert((at.min(primary), at.max(primary)), until_ms);
+            self.restart_agent(at, self.now_ms);
+        }
+    }
+
+    /// Only the node that is removed keeps replicating.
+    fn resize_behind_a_cut(&mut self, removed: usize, until_ms: u64) {
+        let primary = self.writable().next();
+        self.resize(removed);
+        for at in (0..HOSTS).filter(|it| *it != removed && Some(*it) != primary) {
+            self.hosts[at].redis.stalled_until_ms = until_ms;
         }
     }
 

@@ -22,6 +22,8 @@ pub(super) struct Redis {
     pub(super) run: u64,
     /// It is down or frozen until then.
     pub(super) stopped_until_ms: u64,
+    /// Until then its link is up, but carries no writes.
+    pub(super) stalled_until_ms: u64,
     pub(super) mode: Mode,
     pub(super) history: u64,
     /// The history before its promotion, and where that ended.
@@ -97,7 +99,7 @@ impl World {
                 }
         );
         let is_reached = self.is_linked(at, of) && source.runs(self.now_ms);
-        let is_slow = self.random.u8(..4) > 0;
+        let is_slow = self.random.u8(..4) > 0 || self.now_ms < own.stalled_until_ms;
         if own.follows(of) {
             let is_broken = source.run == 0
                 || source.history != own.history

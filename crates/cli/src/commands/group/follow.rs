@@ -1,6 +1,7 @@
 //! `quorate group watch | wait | transfer`: commands that follow leadership changes.
 
 use anyhow::Context as _;
+use quorate_client::NodeName;
 use quorate_client::api::{GroupState, TransferMode};
 use serde::Serialize;
 
@@ -162,6 +163,15 @@ impl TransferArgs {
     }
 
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        self.run_and_verify(context, async |_| Ok(())).await
+    }
+
+    /// Reports success only after `verify` has accepted the new leader.
+    pub(crate) async fn run_and_verify(
+        &self,
+        context: &Context,
+        verify: impl AsyncFnOnce(&NodeName) -> anyhow::Result<()>,
+    ) -> anyhow::Result<u8> {
         let name = group_name(&self.group)?;
         let to = self.to.as_ref().map(|node| node_name(node)).transpose()?;
         let client = context.client()?;
@@ -250,6 +260,7 @@ impl TransferArgs {
             let hint = format!("`quorate why {name}` shows the reason");
             return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
         }
+        verify(&moved.to).await?;
         if moved.from.as_ref() == Some(&moved.to) {
             eprintln!("note: the same node leads again; `quorate why {name}` shows the reason");
         }

@@ -1,41 +1,22 @@
 //! `quorate redis status`: what the servers and each agent know of a set.
 
-use std::path::PathBuf;
-use std::time::Duration;
-
 use futures_util::future::join_all;
-use quorate_agent::database::{PAUSED_LABEL, ask, open_port, setting};
-use quorate_agent::resp::{Login, TlsFiles};
-use quorate_client::api::GroupDetail;
-use quorate_client::{DataPosition, NodeName, ReplicaStatus};
-use quorate_failover::{Question, Role, Status};
+use quorate_agent::database::{PAUSED_LABEL, setting};
+use quorate_client::{DataPosition, NodeName};
+use quorate_failover::{Role, Status};
 use serde::Serialize;
 
+use super::ports::PortArgs;
 use super::{Set, acks_of};
 use crate::context::Context;
 use crate::output::{self, Format, Table, or_dash};
-
-const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct StatusArgs {
     /// The set's name, as in the agents' files.
     set: String,
-    /// The user of the agents' Sentinel ports.
-    #[arg(long, value_name = "NAME")]
-    sentinel_user: Option<String>,
-    /// Their password. Prefer QUORATE_SENTINEL_PASSWORD: others can see command lines.
-    #[arg(long, value_name = "TEXT")]
-    sentinel_password: Option<String>,
-    /// The authority that signs their certificates, if they use TLS.
-    #[arg(long, value_name = "FILE")]
-    sentinel_ca: Option<PathBuf>,
-    /// A certificate to show to them.
-    #[arg(long, value_name = "FILE", requires_all = ["sentinel_ca", "sentinel_key"])]
-    sentinel_cert: Option<PathBuf>,
-    /// Its key.
-    #[arg(long, value_name = "FILE", requires = "sentinel_cert")]
-    sentinel_key: Option<PathBuf>,
+    #[command(flatten)]
+    ports: PortArgs,
 }
 
 #[derive(Serialize)]
@@ -112,53 +93,12 @@ fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> V
 }
 
 impl StatusArgs {
-    fn login(&self) -> Login {
-        let (cert, key) = (self.sentinel_cert.clone(), self.sentinel_key.clone());
-        Login {
-            user: self.sentinel_user.clone(),
-            password: self.sentinel_password.clone(),
-            tls: self
-                .sentinel_ca
-                .clone()
-                .map(|ca| TlsFiles { ca, cert, key }),
-        }
-    }
-
-    async fn ask(
-        &self,
-        set: &Set,
-        group: &GroupDetail,
-        (node, status): &(NodeName, ReplicaStatus),
-    ) -> Result<Status, String> {
-        let contender = group.contenders.iter().find(|it| it.node == *node);
-        let Some(url) = contender.and_then(|it| it.spec.configuration.endpoints.get(1)) else {
-            return Err(match status {
-                ReplicaStatus::Away => {
-                    "its database or its agent is down; see `quorate op agents --all`"
-                }
-                _ => "it does not take part; see `quorate op agents --all`",
-            }
-            .into());
-        };
-        let asked = async {
-            ask(
-                &mut open_port(url, &self.login()).await?,
-                &set.name,
-                Question::default(),
-            )
-            .await
-        };
-        let answer = tokio::time::timeout(ASK_TIMEOUT, asked).await;
-        let answer = answer.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
-        answer.map_err(|error| format!("ask {url}: {error}"))
-    }
-
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let (set, client) = (Set::new(&self.set)?, context.client()?);
         let (group, spec) = (set.group(&client).await?, set.spec(&client).await?);
         let mut nodes = set.replicas(&client).await?;
         nodes.sort_by(|a, b| a.0.cmp(&b.0));
-        let answers = join_all(nodes.iter().map(|it| self.ask(&set, &group, it))).await;
+        let answers = join_all(nodes.iter().map(|it| self.ports.ask(&set, &group, it))).await;
         let primary = answers
             .iter()
             .flatten()

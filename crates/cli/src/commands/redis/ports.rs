@@ -1,0 +1,76 @@
+//! Asks a set's agents on their Sentinel ports.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorate_agent::database::{ask, open_port};
+use quorate_agent::resp::{Login, TlsFiles};
+use quorate_client::api::GroupDetail;
+use quorate_client::{NodeName, ReplicaStatus};
+use quorate_failover::{Question, Status};
+
+use super::Set;
+
+const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct PortArgs {
+    /// The user of the agents' Sentinel ports.
+    #[arg(long, value_name = "NAME")]
+    sentinel_user: Option<String>,
+    /// Their password. Prefer QUORATE_SENTINEL_PASSWORD: others can see command lines.
+    #[arg(long, value_name = "TEXT")]
+    sentinel_password: Option<String>,
+    /// The authority that signs their certificates, if they use TLS.
+    #[arg(long, value_name = "FILE")]
+    sentinel_ca: Option<PathBuf>,
+    /// A certificate to show to them.
+    #[arg(long, value_name = "FILE", requires_all = ["sentinel_ca", "sentinel_key"])]
+    sentinel_cert: Option<PathBuf>,
+    /// Its key.
+    #[arg(long, value_name = "FILE", requires = "sentinel_cert")]
+    sentinel_key: Option<PathBuf>,
+}
+
+impl PortArgs {
+    fn login(&self) -> Login {
+        let (cert, key) = (self.sentinel_cert.clone(), self.sentinel_key.clone());
+        Login {
+            user: self.sentinel_user.clone(),
+            password: self.sentinel_password.clone(),
+            tls: self
+                .sentinel_ca
+                .clone()
+                .map(|ca| TlsFiles { ca, cert, key }),
+        }
+    }
+
+    pub(super) async fn ask(
+        &self,
+        set: &Set,
+        group: &GroupDetail,
+        (node, status): &(NodeName, ReplicaStatus),
+    ) -> Result<Status, String> {
+        let contender = group.contenders.iter().find(|it| it.node == *node);
+        let Some(url) = contender.and_then(|it| it.spec.configuration.endpoints.get(1)) else {
+            return Err(match status {
+                ReplicaStatus::Away => {
+                    "its database or its agent is down; see `quorate op agents --all`"
+                }
+                _ => "it does not take part; see `quorate op agents --all`",
+            }
+            .into());
+        };
+        let asked = async {
+            ask(
+                &mut open_port(url, &self.login()).await?,
+                &set.name,
+                Question::default(),
+            )
+            .await
+        };
+        let answer = tokio::time::timeout(ASK_TIMEOUT, asked).await;
+        let answer = answer.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
+        answer.map_err(|error| format!("ask {url}: {error}"))
+    }
+}
