@@ -422,9 +422,13 @@ impl Manager {
         };
         // Until the one that leaves has detached, `WAIT` may count it instead of a new member.
         let shrinks = (assignment.set.members.iter()).any(|it| next.member_on(&it.node).is_none());
-        let linked =
-            followers(transition.since).filter(|it| it.role.as_ref().is_some_and(Role::is_linked));
-        let linked = linked.count();
+        // A new copy on a member's node stays attached, and cannot join before this change ends.
+        let stays = |peer: &&Peer| {
+            peer.asked_at >= transition.since
+                && next.member_on(&peer.status.node).is_some()
+                && peer.status.role.as_ref().is_some_and(Role::is_linked)
+        };
+        let linked = self.peers.values().filter(stays).count();
         let is_settled = self.current(now).is_some_and(|seen| {
             seen.ordered_at >= transition.since && (!shrinks || seen.it.attached as usize <= linked)
         });
