@@ -11,7 +11,7 @@ use quorate_types::{GroupKey, NodeName, Phase, SessionId};
 pub struct StepHistory {
     /// Sessions that a node had when a command ended there, until a step finds the node back.
     exposed: BTreeSet<SessionId>,
-    /// Nodes that have lost a session while their agent was known.
+    /// Nodes that have lost a session while their agent was known, or had none during a command.
     restarted: BTreeSet<NodeName>,
     /// Sessions that did not answer a group's poll by its deadline.
     silent: BTreeSet<(GroupKey, SessionId)>,
@@ -31,6 +31,9 @@ impl StepHistory {
             for (was, is) in earlier.steps.iter().zip(later) {
                 let node = was.node.as_ref().and_then(|it| after.node(it));
                 let Some(session) = node.and_then(|it| it.session) else {
+                    if matches!(was.phase, StepPhase::Ordered { .. }) {
+                        self.restarted.extend(was.node.clone());
+                    }
                     continue;
                 };
                 match (was.phase, is.phase) {
@@ -101,6 +104,11 @@ impl StepHistory {
 
     pub(crate) fn has_silent_contender(&self, group: &Group) -> bool {
         (group.contenders.keys()).any(|it| self.silent.contains(&(group.key.clone(), *it)))
+    }
+
+    pub(crate) fn contenders_ever(&self, group: &Group) -> usize {
+        let known = self.contended.iter().filter(|(it, _)| *it == group.key);
+        known.count().max(group.contenders.len())
     }
 
     pub(crate) fn has_contended(&self, group: &Group, node: &NodeName) -> bool {

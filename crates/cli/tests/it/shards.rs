@@ -133,7 +133,8 @@ fn shards_that_lost_all_copies_wait_until_an_operator_accepts_it() {
     }
     eventually("all shards say why they are blocked", || {
         let shown = accept(&store, &[]).ok();
-        (shown.matches("no data on").count() == 4 && !shown.contains("no answer")).then_some(())
+        (shown.matches("a wiped or restarted copy on").count() == 4 && !shown.contains("no answer"))
+            .then_some(())
     });
     let why = store.cluster.run(&["why", "store/0001"]).ok();
     assert!(why.contains("quorate accept-loss store/0001"), "{why}");

@@ -245,6 +245,16 @@ impl State {
         Some(self.bid_of(group, session, contender, node, false, false))
     }
 
+    /// Whether a replica cools down after it led. That is no reason to leave its set without a leader.
+    pub(super) fn has_cooling_replica(&self, group: &Group) -> bool {
+        let is_cooling = |(session, contender): (&SessionId, &Contender)| {
+            let bid = self.bid(group, *session, contender, false);
+            matches!(bid, Err(Exclusion::CoolingDown { .. }))
+                && self.bid_beyond_limits(group, *session, contender).is_some()
+        };
+        self.has_replica_set(group.id) && group.contenders.iter().any(is_cooling)
+    }
+
     /// The bid of a polled contender that must lead because no other has its data, even if it is
     /// cordoned or draining.
     pub(super) fn bid_for_its_data(&self, group: &Group, session: SessionId) -> Option<Bid> {
@@ -268,12 +278,20 @@ impl State {
     ) -> Option<(Bid, Criterion)> {
         let condition = usual.as_ref().map(|(bid, _)| bid.condition);
         // An election that ends a handover demands what the handover did. A poll's answer is enough.
-        let is_well = |(bid, _): &(Bid, Criterion)| {
+        let is_well = |bid: &Bid| {
             bid.condition == Condition::Well
                 && (self.is_polled(group) || self.returning_holder(group, bid).is_none())
         };
-        if usual.as_ref().is_some_and(is_well) {
+        if usual.as_ref().is_some_and(|(bid, _)| is_well(bid)) {
             return usual;
+        }
+        if condition == Some(Condition::Well) {
+            // Only the best contender may be in doubt.
+            let mut bids = self.bids(group, group.spec.readiness, None);
+            bids.retain(|bid| !bid.last && is_well(bid));
+            if !bids.is_empty() {
+                return best(bids, &group.key.name);
+            }
         }
         let fresh = group.contenders.iter().filter(|(it, _)| is_fresh(**it));
         let bids = fresh.filter_map(|(session, contender)| {
@@ -286,7 +304,7 @@ impl State {
         });
         let better = bids.filter(|bid| Some(bid.condition) > condition);
         let other = best(better.collect(), &group.key.name).or(usual);
-        if other.as_ref().is_some_and(is_well) {
+        if other.as_ref().is_some_and(|(bid, _)| is_well(bid)) {
             return other;
         }
         let back = self

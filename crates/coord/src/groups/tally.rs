@@ -317,7 +317,13 @@ impl State {
             } => {
                 tally.count_members(set, last_winner, restored)?;
                 released = None;
-                if restored.is_none()
+                let heir = self.poll_memory(group.id).and_then(|it| it.heir.as_ref());
+                if heir.is_some_and(|heir| tally.answers.iter().all(|it| it.node != *heir)) {
+                    // Only the successor and the leader are known to have the last writes.
+                    if last_winner.is_some_and(|it| tally.silent.contains(&it.node)) {
+                        tally.await_others()?;
+                    }
+                } else if restored.is_none()
                     && let Some(last) = last_winner.filter(|it| self.is_unwanted(group, &it.node))
                     && let Some(elected) = self.elect_without(group, &tally, set, last)?
                 {

@@ -221,7 +221,10 @@ pub(super) fn poll_block(block: &coord::PollBlock) -> String {
             wiped,
         } => {
             let mut reason = format!("only {counted} of the {needed} answers that it needs count");
-            for (nodes, what) in [(silent, "no answer from"), (wiped, "no data on")] {
+            for (nodes, what) in [
+                (silent, "no answer from"),
+                (wiped, "a wiped or restarted copy on"),
+            ] {
                 if !nodes.is_empty() {
                     reason += &format!("; {what} {}", list(nodes));
                 }

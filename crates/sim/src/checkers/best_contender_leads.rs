@@ -44,8 +44,8 @@ pub(super) fn surely_electable<'a>(
     session: SessionId,
 ) -> Option<&'a Node> {
     // The period is that of docs/agent.md#health. It shrinks when a contender leaves or the spec
-    // changes, and a waiting handover looks for that once a second.
-    let round_ms = group.spec.prepare_deadline_ms * group.contenders.len() as u64;
+    // changes, and a waiting handover looks for that only once a second.
+    let round_ms = group.spec.prepare_deadline_ms * history.contenders_ever(group) as u64;
     let period_ms = round_ms.max(group.spec.cooldown_max_ms) + 1_000;
     let has_failed = |node: &Node| {
         let mut cooldowns = group
@@ -146,6 +146,10 @@ impl Best {
             return Ok(());
         }
         let left = left_by(entry, earlier, key);
+        let former = earlier.and_then(|it| {
+            let leader = it.tenure.as_ref().filter(|it| it.activated_at.is_some());
+            leader.map_or(it.holder_last.as_ref(), |it| it.node.as_ref())
+        });
         let holder = held.holder.expect("an elected tenure has a holder");
         for session in group.contenders.keys().filter(|other| **other != holder) {
             let Some(rival) = surely_electable(after, history, group, *session) else {
@@ -156,19 +160,19 @@ impl Best {
             if was.is_none() || left.contains(&rival.spec.name) {
                 continue;
             }
+            // A step does not leave a group to a node that may be down.
+            let mut steps = after.operations().flat_map(|(_, it)| &it.steps);
+            if steps.any(|it| former.is_some() && it.node.as_ref() == former && !it.is_over())
+                && history.may_be_down(after, rival)
+            {
+                continue;
+            }
             self.checked += 1;
             let held_last = |group: &Group| {
                 has_returned && group.phase.is_believed()
                     || group.holder_last.as_ref() == Some(winner)
             };
             if earlier.is_some_and(held_last) {
-                // A step does not leave a group to a node that may be down.
-                let mut steps = after.operations().flat_map(|(_, it)| &it.steps);
-                if steps.any(|it| it.node.as_ref() == Some(winner) && !it.is_over())
-                    && history.may_be_down(after, rival)
-                {
-                    continue;
-                }
                 let what = format!("{winner:?}, which held it last, though {session} was there");
                 return Err(violation(entry, key, &what));
             }

@@ -298,6 +298,55 @@ fn leader_that_is_cut_off_from_its_followers_can_be_replaced() {
 }
 
 #[test]
+fn set_gets_a_leader_although_all_its_followers_cool_down() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let mut spec = stores.world.group(LOWER).spec.as_ref().clone();
+    (spec.cooldown_ms, spec.cooldown_max_ms) = (600_000, 600_000);
+    let spec = ShardSpec {
+        replicas: 3,
+        spread: None,
+        group: spec,
+        ..super::spec()
+    };
+    stores.steer(ShardOrder::Change {
+        set: group("s"),
+        spec,
+    });
+    for round in 0..6 {
+        let leader = stores.leader(LOWER);
+        let name = *stores.sessions.iter().find(|it| *it.1 == leader).unwrap().0;
+        stores.world.expire(&[leader]);
+        stores.sessions.remove(name);
+        stores.run(4);
+        assert_eq!(stores.world.group(LOWER).phase, Phase::Active, "{round}");
+        stores.join(name, vec![stores.key(LOWER)]);
+        stores.run(20);
+    }
+}
+
+#[test]
+fn handover_loses_no_write_when_its_successor_is_lost() {
+    let mut stores = Stores::new(&["a", "b", "c", "d"], 1);
+    let leader = stores.leader(LOWER);
+    let mut others = stores.sessions.clone();
+    others.retain(|_, it| *it != leader);
+    let (name, successor) = others.pop_first().unwrap();
+    done(&stores.world.apply(Command::Transfer {
+        group: group(LOWER),
+        to: Some(node(name)),
+        mode: TransferMode::Handover,
+    }));
+    stores.world.release(leader, LOWER, None);
+    stores.world.expire(&[successor]);
+    for session in others.into_values() {
+        stores.answer(session, LOWER, 1, 99);
+    }
+    stores.world.check(LOWER, Phase::Polling, None);
+    stores.answer(leader, LOWER, 1, 105);
+    stores.world.check(LOWER, Phase::Active, Some(leader));
+}
+
+#[test]
 fn leader_that_has_restarted_is_not_elected_by_its_own_answer_alone() {
     let mut stores = Stores::new(&["a", "b", "c"], 1);
     let leader = stores.leader(LOWER);
