@@ -157,10 +157,12 @@ impl<'a> Account<'a> {
         }
         if let Some((label, most)) = &limits.per_label {
             let value = self.label_of(node, label);
-            let alike = self
-                .unavailable
-                .keys()
-                .filter(|it| **it != node && self.label_of(it, label) == value);
+            let is_alike = |other: &NodeName| match self.label_of(other, label) {
+                // A forgotten node may have had any value.
+                None if !self.state.knows_agent(other) => true,
+                theirs => theirs == value,
+            };
+            let alike = (self.unavailable.keys()).filter(|it| **it != node && is_alike(it));
             if alike.count() >= *most as usize {
                 return Err(Obstacle::LabelExhausted(label, value.map(String::as_str)));
             }

@@ -435,6 +435,30 @@ fn limits_hold_for_all_nodes_and_for_each_value_of_a_label() {
 }
 
 #[test]
+fn forgotten_node_of_a_running_operation_still_counts_in_its_zone() {
+    let mut store = Store::new();
+    let on = |name| {
+        step(
+            StepPlace::Node(node(name)),
+            "expand",
+            StepCondition::Nothing,
+        )
+    };
+    let mut wide = plan(vec![vec![on("n3")], vec![on("n1"), on("n2")]]);
+    (wide.limits.at_once, wide.limits.may_strand) = (3, true);
+    wide.limits.per_label = Some(("zone".to_owned(), 1));
+    let number = store.start(wide);
+    store.world.expire(&[store.agents[1], store.nodes[1]]);
+    store.command(OperationCommand::Forget(node("n2"))).unwrap();
+    store.finish();
+    store.hand_over();
+    assert_eq!(
+        store.phases(number)[..2],
+        [StepPhase::Done, StepPhase::Waiting]
+    );
+}
+
+#[test]
 fn a_group_is_not_left_without_a_contender() {
     let mut store = Store::new();
     store.world.create("alone", plain());

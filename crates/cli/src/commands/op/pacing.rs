@@ -44,7 +44,9 @@ impl PacingArgs {
     pub(super) fn parse(&self) -> Result<OperationPacing, String> {
         let ms = |name: &str, text: &str| {
             let time = duration(text).map_err(|error| format!("{name}: {error}"))?;
-            Ok::<_, String>(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
+            let ms = u64::try_from(time.as_millis()).ok();
+            ms.filter(|it| *it <= 30 * 24 * 3_600_000)
+                .ok_or_else(|| format!("{name}: `{text}` is too long: write at most 30d"))
         };
         let mut pacing = OperationPacing::default();
         pacing.canary = self.canary.unwrap_or(0);
