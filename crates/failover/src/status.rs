@@ -91,3 +91,14 @@ pub struct View {
     /// How many members would, if the primary were lost.
     pub answers_available: usize,
 }
+
+/// The problem of a replica that lags, even if its database calls the link up.
+pub(crate) const NOT_IN_SYNC: &str = "it is not in sync with a primary";
+
+impl Status {
+    /// Whether it is a member that does not keep up with a primary.
+    #[must_use]
+    pub fn is_behind(&self) -> bool {
+        self.problem.as_deref() == Some(NOT_IN_SYNC)
+    }
+}

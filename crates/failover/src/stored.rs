@@ -53,6 +53,10 @@ pub struct Stored {
     copy: Option<Identity>,
     /// The last tenure that the data joined.
     joined: FencingToken,
+    /// The offset at which the primary dropped its backlog, until a replica attaches again. Redis
+    /// then takes a new history, and saves files without an offset.
+    #[serde(default)]
+    alone_at: Option<u64>,
 }
 
 impl Stored {
@@ -78,11 +82,18 @@ impl Stored {
         // A follower adopts its primary's history, which is not of this node's tenure.
         copy.fork
             .take_if(|_| matches!(seen.role, Role::Following { .. }));
-        if let (Some(fork), Log::History { id, .. }) = (copy.fork.clone(), &seen.log)
+        if let (Some(fork), Log::History { id, offset, .. }) = (copy.fork.clone(), &seen.log)
             && copy.origin.as_ref() != Some(id)
         {
+            let is_new = self.lineages.iter().all(|it| it.history != *id);
+            if is_new && self.lineages.iter().any(|it| it.fork.token == fork.token) {
+                self.alone_at = *offset;
+            }
             let history = id.clone();
             self.learn(&[Lineage { history, fork }]);
+        }
+        if seen.attached > 0 || seen.role.is_linked() {
+            self.alone_at = None;
         }
         if let Some(position) = self.exact_position(&seen.log) {
             self.joined = position.token;
@@ -161,7 +172,7 @@ impl Stored {
                 },
                 _ => DataPosition {
                     token: self.joined,
-                    offset: u64::from(self.led >= self.joined),
+                    offset: self.alone_at.unwrap_or(0) + u64::from(self.led >= self.joined),
                 },
             };
             let is_origin = self.copy.as_ref()?.origin.as_ref() == Some(id);
@@ -190,5 +201,45 @@ impl Stored {
             }
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn seen(run: &str, role: Role, history: &str, offset: u64) -> Observation {
+        Observation {
+            run: run.into(),
+            address: String::new(),
+            role,
+            log: Log::History {
+                id: history.into(),
+                offset: Some(offset),
+                is_empty: false,
+            },
+            attached: 0,
+            priority: 0,
+            has_fence: true,
+        }
+    }
+
+    #[test]
+    fn file_of_a_primary_without_a_backlog_ranks_above_its_replicas() {
+        for (attached, expected) in [(0, 53), (1, 1)] {
+            let (mut stored, token) = (Stored::default(), FencingToken(7));
+            let parked = seen("1", Role::Parked, "a", 0);
+            stored.observe(&parked, || DataId(1));
+            stored.begin_tenure(token, &parked.log);
+            stored.observe(&seen("1", Role::Primary, "b", 52), || DataId(1));
+            let mut alone = seen("1", Role::Primary, "c", 52);
+            stored.observe(&alone, || DataId(1));
+            alone.attached = attached;
+            stored.observe(&alone, || DataId(1));
+            let restarted = seen("2", Role::Parked, "d", 0);
+            stored.observe(&restarted, || DataId(2));
+            let position = stored.position(&restarted.log).unwrap();
+            assert_eq!((position.token, position.offset), (token, expected));
+        }
     }
 }

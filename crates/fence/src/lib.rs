@@ -22,34 +22,46 @@ pub const FILE_NAME: &str = "libquorate_fence.so";
 
 const REPLICAS: &CStr = c"min-replicas-to-write";
 const LAG: &CStr = c"min-replicas-max-lag";
+/// Added to the user's number of replicas. `CONFIG REWRITE` may store the sum, so the user's number
+/// has to be recoverable from it.
+const SEAL: u32 = 1_000_000_000;
 
 static SERVER: OnceLock<Server> = OnceLock::new();
 static DEADLINE: AtomicI64 = AtomicI64::new(0);
 static IS_SEALED: AtomicBool = AtomicBool::new(false);
 /// The user's values of the two settings, while the server is sealed.
-static SAVED: Mutex<Option<[CString; 2]>> = Mutex::new(None);
+static SAVED: Mutex<Option<[u32; 2]>> = Mutex::new(None);
 
 fn now() -> i64 {
     let time = clock_gettime(ClockId::Boottime);
     time.tv_sec * 1_000_000_000 + time.tv_nsec
 }
 
-fn set_limits(server: &Server, [replicas, lag]: [&CStr; 2]) -> Option<Vec<u8>> {
-    server.call(&[c"CONFIG", c"SET", REPLICAS, replicas, LAG, lag])
+fn set_limits(server: &Server, limits: [u32; 2]) -> Option<Vec<u8>> {
+    let [replicas, lag] = limits.map(|it| CString::new(it.to_string()).ok());
+    server.call(&[c"CONFIG", c"SET", REPLICAS, &replicas?, LAG, &lag?])
 }
 
 /// Makes the server refuse writes. This is safe in the middle of a command, unlike parking.
 fn seal(server: &Server) -> Option<()> {
-    let get = |name| CString::new(server.call(&[c"CONFIG", c"GET", name])?).ok();
-    let saved = [get(REPLICAS)?, get(LAG)?];
-    set_limits(server, [c"2147483647", c"1"])?;
-    *SAVED.lock().ok()? = Some(saved);
+    let get = |name| {
+        let text = String::from_utf8(server.call(&[c"CONFIG", c"GET", name])?).ok()?;
+        text.parse::<u32>().ok()
+    };
+    let (replicas, lag) = (get(REPLICAS)? % SEAL, get(LAG)?);
+    // A lag of 0 switches the check off.
+    let sealed = match lag {
+        0 => [SEAL, 1],
+        _ => [SEAL + replicas, lag],
+    };
+    set_limits(server, sealed)?;
+    *SAVED.lock().ok()? = Some([replicas, lag]);
     Some(())
 }
 
 fn unseal(server: &Server) -> Option<()> {
-    let [replicas, lag] = SAVED.lock().ok()?.take()?;
-    set_limits(server, [&replicas, &lag]).map(drop)
+    let saved = SAVED.lock().ok()?.take()?;
+    set_limits(server, saved).map(drop)
 }
 
 fn park(server: &Server) -> Option<Vec<u8>> {
@@ -132,6 +144,7 @@ pub unsafe extern "C" fn RedisModule_OnLoad(
         return api::ERR;
     };
     let server = SERVER.get_or_init(|| server);
+    // Unsealing also removes a seal that the configuration file has.
     // Parking comes before the data is loaded, so that its replication id is kept.
     if seal(server)
         .and_then(|()| unseal(server))

@@ -15,6 +15,7 @@ use crate::resp::{Connection, Frame, info_field, join_address, split_address, te
 const ORDER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer than a handover. It ends by itself if the agent dies.
 const PAUSE: Duration = Duration::from_secs(4);
+const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(1);
 const SETTINGS: [&str; 6] = [
     "CONFIG",
@@ -43,6 +44,16 @@ fn is_running(pid: u32) -> Option<bool> {
             (name.contains("redis") || name.contains("valkey")) && !rest.starts_with(['Z', 'X'])
         }),
         Err(error) => (error.kind() == io::ErrorKind::NotFound).then_some(false),
+    }
+}
+
+/// Waits for a server's death. A child that saves its data keeps its connections open.
+async fn exited(pid: Option<u32>) {
+    loop {
+        tokio::time::sleep(EXIT_CHECK_INTERVAL).await;
+        if pid.and_then(is_running) == Some(false) {
+            return;
+        }
     }
 }
 
@@ -354,9 +365,13 @@ impl Redis {
 
     async fn try_order(&mut self, order: &Order) -> io::Result<Observation> {
         if let Some(server) = self.server.take() {
-            match self.use_server(server, order).await {
-                Err(error) if error.kind() != io::ErrorKind::Other => {}
-                result => return result,
+            let pid = server.pid;
+            tokio::select! {
+                result = self.use_server(server, order) => match result {
+                    Err(error) if error.kind() != io::ErrorKind::Other => {}
+                    result => return result,
+                },
+                () = exited(pid) => {}
             }
         }
         let server = Server::open(&self.config).await?;

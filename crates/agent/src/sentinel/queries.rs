@@ -153,7 +153,8 @@ fn is_linked(status: &Status, primary: Option<&str>) -> bool {
 
 /// Whether clients may read there: it is in sync, or was until the failover under way.
 pub(super) fn is_usable(status: &Status, primary: Option<&str>) -> bool {
-    is_linked(status, primary) || status.role.is_some() && status.problem.is_none()
+    is_linked(status, primary) && !status.is_behind()
+        || status.role.is_some() && status.problem.is_none()
 }
 
 fn replica(address: &str, status: &Status, primary: Option<&str>) -> Reply {

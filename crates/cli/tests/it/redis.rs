@@ -318,6 +318,11 @@ fn primary_goes_on_by_promises_until_its_followers_agents_are_gone() {
         check().starts_with("NOQUORUM").then_some(())
     });
     assert_eq!(set.wait_primary(usize::MAX), 0);
+    let stall = "local t = redis.call('time')[1] + 4 repeat until redis.call('time')[1] + 0 >= t";
+    set.redis(0, &["eval", stall, "0"]);
+    eventually("writes go on after a stall", || {
+        (set.redis(0, &["set", "k", "1"]) == "OK").then_some(())
+    });
     (set.nodes[1].agent, set.nodes[2].agent) = (None, None);
     eventually("writes stop", || {
         set.redis(0, &["set", "k", "2"])
@@ -735,6 +740,10 @@ fn replica_whose_link_is_up_but_carries_nothing_is_unhealthy_and_stalls_no_switc
         let status = set.run(&["status", "db"]);
         (status.code == 1 && status.out.contains("not in sync")).then_some(())
     });
+    eventually("clients are told not to read there", || {
+        let listed = set.cli(set.nodes[0].sentinel, &["sentinel", "replicas", "db"]);
+        (listed.matches("s_down").count() == 1).then_some(())
+    });
     assert!(
         !set.redis(0, &["info", "commandstats"])
             .contains("client|pause")
@@ -786,4 +795,26 @@ fn two_agents_of_one_server_are_reported() {
         let status = set.run(&["status", "db"]);
         (status.code == 1 && status.out.contains("manages the same database")).then_some(())
     });
+}
+
+#[test]
+fn seal_that_was_stored_in_the_configuration_is_removed_at_the_start() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    set.redis(0, &["config", "set", "min-replicas-to-write", "1"]);
+    set.nodes[0].agent = None;
+    let mut client = TcpStream::connect(("127.0.0.1", set.nodes[0].port)).unwrap();
+    let script = "local t = redis.call('time')[1] + 4 repeat until redis.call('time')[1] + 0 >= t";
+    let requests = format!("EVAL \"{script}\" 0\r\nCONFIG REWRITE\r\nQUIT\r\n");
+    client.write_all(requests.as_bytes()).unwrap();
+    drop(std::io::read_to_string(client));
+    let file = std::fs::read_to_string(set.nodes[0].home.join("redis.conf")).unwrap();
+    assert!(file.contains("min-replicas-to-write 1000000001"), "{file}");
+    set.start_redis(0);
+    assert_eq!(
+        set.redis(0, &["config", "get", "min-replicas-to-write"]),
+        "min-replicas-to-write\n1"
+    );
 }

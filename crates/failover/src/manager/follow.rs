@@ -69,7 +69,10 @@ impl Manager {
             if (self.stored.promise).is_some_and(|it| it.token <= status.stopped) {
                 self.promised_until = Time::ZERO;
             }
-            if let Some(lead) = &mut self.lead {
+            // Once the session is lost, a poll may have parked the other replicas. It needs the
+            // primary's answer, so a replica that confirms nothing must not keep that in office.
+            let counts = !self.hosting.is_lost || status.role.as_ref().is_some_and(Role::is_linked);
+            if let Some(lead) = self.lead.as_mut().filter(|_| counts) {
                 lead.note_promise(asked_at, &status);
             }
         }

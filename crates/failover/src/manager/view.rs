@@ -4,7 +4,7 @@ use quorate_types::{NodeName, Time};
 
 use super::{Manager, Peer};
 use crate::driver::{Log, Outage, Role};
-use crate::status::{Status, View};
+use crate::status::{NOT_IN_SYNC, Status, View};
 
 impl Manager {
     pub(super) fn status(&self, now: Time) -> Status {
@@ -62,7 +62,7 @@ impl Manager {
             Some(reason) if !self.stored.is_managed => reason,
             _ if self.hosting.assignment.is_none() => "the servers have given it no replica",
             _ if !self.is_member() => "it is not a member of the replica set",
-            _ if self.is_behind(now) => "it is not in sync with a primary",
+            _ if self.is_behind(now) => NOT_IN_SYNC,
             _ => return None,
         };
         Some(problem.into())
