@@ -241,6 +241,9 @@ impl State {
                     return Err(cannot(number, Message::CannotResume { why: Box::new(why) }));
                 }
             }
+            OperationOrder::Abort | OperationOrder::Retry if operation.progress.is_cancelled => {
+                return Err(cannot(number, Message::IsCancelled));
+            }
             OperationOrder::Abort if !operation.undoes => self.abort_operation(cx, number)?,
             OperationOrder::Retry | OperationOrder::Abort => operation.steps.edit_all(|step| {
                 step.failed = 0;
@@ -296,9 +299,6 @@ impl State {
         number: OperationNumber,
     ) -> Result<(), Rejection> {
         let operation = Arc::clone(&self.operations.operations[&number]);
-        if operation.progress.is_cancelled {
-            return Err(cannot(number, Message::IsCancelled));
-        }
         let planned = operation.planned().zip(&operation.steps);
         let begun = planned.filter(|(_, step)| step.attempt > 0);
         let mut stages = begun.map(|((stage, _), _)| &operation.plan.stages[stage]);

@@ -107,6 +107,7 @@ fn cancelled_undo_says_which_steps_are_left_in_effect() {
     store.steer(number, OperationOrder::Abort).unwrap();
     for _ in 0..2 {
         let _ = store.command(OperationCommand::Cancel(number));
+        assert!(store.steer(number, OperationOrder::Abort).is_err());
     }
     assert_eq!(store.phases(number), [StepPhase::Skipped; 2]);
     let said = store.world.state.steps_wait_for(number, Default::default());
