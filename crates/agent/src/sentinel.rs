@@ -14,7 +14,7 @@ use std::time::Duration;
 use quorate_client::Client;
 use rustix::process::{Resource, getrlimit};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, broadcast};
+use tokio::sync::{Mutex, Semaphore, broadcast};
 use tokio::time::{sleep, timeout};
 
 use crate::database::Handle;
@@ -36,6 +36,8 @@ struct Port {
     client: Client,
     databases: Vec<Handle>,
     events: broadcast::Sender<Event>,
+    /// The queue of TLS handshakes.
+    handshakes: Mutex<()>,
 }
 
 impl Port {
@@ -72,6 +74,7 @@ pub(crate) async fn start(
             client,
             databases,
             events,
+            handshakes: Mutex::default(),
         }),
     ));
     Ok(())
@@ -105,6 +108,13 @@ async fn secure(port: &Port, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
     // Subscribers send nothing, so only TCP keep-alive detects a dead one.
     rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
     rustix::net::sockopt::set_tcp_keepidle(&stream, Duration::from_secs(60))?;
+    if port.config.tls.is_some() {
+        // A signature takes milliseconds of the thread that extends the fences. Begin only one
+        // between two turns of the other tasks.
+        stream.readable().await?;
+        let _turn = port.handshakes.lock().await;
+        tokio::task::yield_now().await;
+    }
     Ok(match &port.config.tls {
         Some(files) => Box::new(
             files

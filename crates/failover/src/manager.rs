@@ -348,13 +348,16 @@ impl Manager {
             return Some("the servers have given it no replica");
         };
         let has_data = !matches!(seen.log, Log::History { is_empty: true, .. });
+        // An agent that has lost its file learns from its peers that the data is the set's.
+        let is_ours = matches!(seen.log, Log::History { .. })
+            && self.stored.exact_position(&seen.log).is_some();
         match assignment.set.members.is_empty() {
             // Whoever stands first is elected, and the others copy its data.
             true if !self.wishes.is_first_primary => Some("it waits for the first primary"),
             true if seen.role.is_linked() => {
                 Some("it is to be the first primary, but replicates from another")
             }
-            false if seen.role == Role::Primary && has_data => Some(
+            false if seen.role == Role::Primary && has_data && !is_ours => Some(
                 "it is a primary with data of its own; \
                  to have that replaced, run `REPLICAOF 127.0.0.1 0` there",
             ),

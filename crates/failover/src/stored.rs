@@ -186,7 +186,8 @@ impl Stored {
         })
     }
 
-    fn exact_position(&self, log: &Log) -> Option<DataPosition> {
+    /// The position of a log whose history is this replica set's.
+    pub(crate) fn exact_position(&self, log: &Log) -> Option<DataPosition> {
         let (mut history, offset) = match log {
             Log::Position(position) => return Some(*position),
             Log::History { id, offset, .. } => (id, (*offset)?),

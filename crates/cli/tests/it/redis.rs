@@ -818,3 +818,20 @@ fn seal_that_was_stored_in_the_configuration_is_removed_at_the_start() {
         "min-replicas-to-write\n1"
     );
 }
+
+#[test]
+fn unfenced_primary_follows_its_successor_although_its_agent_has_lost_its_file() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    (0..3).for_each(|n| set.configure_redis(n, "replicaof 127.0.0.1 0\n"));
+    set.create();
+    set.write(set.wait_well(), "first");
+    set.nodes[0].agent = None;
+    std::fs::remove_dir_all(set.nodes[0].home.join("databases")).unwrap();
+    let primary = set.wait_primary(0);
+    set.start_agent(0);
+    assert_eq!(set.wait_well(), primary);
+    assert!(set.redis(0, &["role"]).starts_with("slave"));
+}
