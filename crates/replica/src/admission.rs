@@ -26,6 +26,8 @@ const REQUEST_BYTES: u64 = 4 << 10;
 const WINDOW_BYTES: u64 = 512 << 10;
 const ROUND_TRIP: Duration = Duration::from_millis(2);
 const ROUND_TRIPS_MAX: u64 = 32;
+/// Small writes that take longer than this and three round trips shrink their window.
+const WRITE_TIME: Duration = Duration::from_millis(30);
 /// A small write costs as much as this many bytes.
 const WRITE_BYTES_MIN: u64 = 1 << 10;
 /// A write of this size is bulk, and so is one that visits this many keys or groups.
@@ -79,6 +81,18 @@ impl Class {
     }
 }
 
+/// The capacity of [`Class::Writes`] after a write that took `time`. Keep-alives wait as long as
+/// writes do, so a slow server needs a smaller window. A slow disk still gets a quarter to batch.
+#[must_use]
+pub fn next_write_window(window: u64, time: Duration, round_trip: Duration) -> u64 {
+    let full = Class::Writes.capacity(1, round_trip);
+    let next = match time > WRITE_TIME + 3 * round_trip {
+        true => window.saturating_sub(WRITE_BYTES_MIN),
+        false => window + WRITE_BYTES_MIN / 4,
+    };
+    next.clamp(full / 4, full)
+}
+
 impl Cost {
     /// That of a read or a catch-up.
     pub const READ: Self = Self {
@@ -94,8 +108,8 @@ pub struct WriteCost {
     pub class: Class,
     /// How much of the capacity it uses.
     pub cost: Cost,
-    /// Whether it may add keys or groups. Other commands pass when memory is short, since they may
-    /// be the way out.
+    /// Whether it may add keys, leases or groups. Other commands pass when memory is short, since
+    /// they may be the way out.
     pub grows: bool,
 }
 
@@ -125,7 +139,9 @@ impl WriteCost {
         };
         let grows = match command {
             Command::Kv { op, .. } => puts(op),
-            Command::CreateGroups { .. } | Command::CreateShards { .. } => true,
+            Command::CreateGroups { .. }
+            | Command::CreateShards { .. }
+            | Command::GrantLease { .. } => true,
             _ => false,
         };
         let bytes = size + REQUEST_BYTES;
@@ -214,6 +230,17 @@ mod tests {
         assert!(!strain.is_overloaded(at(6_000)), "this is another burst");
         strain.note(at(7_000), None);
         assert!(strain.is_overloaded(at(11_999)) && !strain.is_overloaded(at(12_000)));
+    }
+
+    #[test]
+    fn slow_writes_shrink_the_window_unless_distance_explains_them() {
+        let settled = |window, times_ms: [u64; 2]| {
+            let [time, round_trip] = times_ms.map(Duration::from_millis);
+            (0..100_000).fold(window, |it, _| next_write_window(it, time, round_trip))
+        };
+        assert_eq!(settled(512 << 10, [100, 0]), 128 << 10);
+        assert_eq!(settled(128 << 10, [10, 0]), 512 << 10);
+        assert_eq!(settled(512 << 10, [100, 40]), 10 << 20);
     }
 
     #[test]

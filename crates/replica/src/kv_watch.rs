@@ -31,6 +31,10 @@ pub use notice::{
 use piece::Piece;
 use stream::Stream;
 
+/// The old events that each watch gets in one piece. Streams do not share them, and keep them until
+/// their client reads.
+const CATCH_UP_BYTES: usize = 128 << 10;
+
 /// What watches read of one version of the key space.
 pub trait KvLog {
     /// The newest revision.
@@ -446,6 +450,11 @@ impl<W: Clone> KvWatches<W> {
                 (key, watch.keys.clone(), watch.filter.clone())
             })
             .collect();
+        let piece_bytes_max = (limits.piece_bytes_max).min(CATCH_UP_BYTES * watches.len());
+        let limits = KvWatchLimits {
+            piece_bytes_max,
+            ..limits
+        };
         KvTaken {
             notices,
             catch_up: (!watches.is_empty()).then(|| KvCatchUp::new(id, limits, watches)),

@@ -3,13 +3,14 @@
 //! Requests wait instead of being refused at once, since a refused client sends again, which costs
 //! more than the wait.
 
+mod intake;
 pub(crate) mod memory;
 pub(crate) mod report;
 pub(crate) mod turn;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
@@ -18,11 +19,13 @@ use quorate_coord::State;
 use quorate_coord::kv::KvCaller;
 use quorate_replica::Refusal;
 use quorate_replica::admission::{
-    Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost, wait_limit,
+    Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost, next_write_window,
+    wait_limit,
 };
 use quorate_types::Principal;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 
+pub(crate) use self::intake::Intake;
 use self::memory::{Memory, Pressure};
 use crate::clock;
 use crate::metrics::Metrics;
@@ -53,6 +56,16 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub(crate) struct Origin {
     pub(crate) address: Option<SocketAddr>,
     pub(crate) timeout: Option<Duration>,
+    pub(crate) is_json: bool,
+}
+
+/// How many times the usual memory the current call's answer takes. The gateway decodes it again,
+/// and writes it as text.
+pub(crate) fn answer_copies() -> usize {
+    match ORIGIN.try_get().is_ok_and(|it| it.is_json) {
+        true => 5,
+        false => 1,
+    }
 }
 
 tokio::task_local! {
@@ -70,6 +83,8 @@ pub(crate) fn sharer(user: Option<&KvCaller>, principal: &Principal) -> Principa
 struct Share {
     class: Class,
     queue: Mutex<FairQueue<oneshot::Sender<()>>>,
+    /// That of the farthest peer.
+    round_trip_us: AtomicU64,
     strain: Mutex<Strain>,
     waiting: Gauge,
     waited: Histogram,
@@ -94,6 +109,7 @@ impl Share {
 pub(crate) struct Seat {
     share: Arc<Share>,
     cost: Cost,
+    since: Instant,
 }
 
 impl Seat {
@@ -106,6 +122,11 @@ impl Drop for Seat {
     fn drop(&mut self) {
         let mut queue = self.share.lock();
         queue.give_back(self.cost);
+        if self.class() == Class::Writes {
+            let round_trip =
+                Duration::from_micros(self.share.round_trip_us.load(Ordering::Relaxed));
+            queue.capacity = next_write_window(queue.capacity, self.since.elapsed(), round_trip);
+        }
         self.share.dispatch(&mut queue);
     }
 }
@@ -152,7 +173,7 @@ pub(crate) struct Admission {
     shares: [Arc<Share>; 4],
     memory: Memory,
     reserved_bytes: Arc<AtomicUsize>,
-    large_pieces: Semaphore,
+    request_bytes: AtomicUsize,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
@@ -163,29 +184,32 @@ impl Admission {
             let (waiting, waited) = metrics.admission(class.name());
             Arc::new(Share {
                 class,
-                queue: Mutex::new(FairQueue::new(0)),
+                queue: Mutex::new(FairQueue::new(class.capacity(*PROCESSORS, Duration::ZERO))),
+                round_trip_us: AtomicU64::new(0),
                 strain: Mutex::default(),
                 waiting,
                 waited,
             })
         });
-        let admission = Self {
+        Self {
             shares,
             memory,
             reserved_bytes: Arc::default(),
-            large_pieces: Semaphore::new(*PROCESSORS * 4),
+            request_bytes: AtomicUsize::new(0),
             buckets: Mutex::default(),
             metrics,
-        };
-        admission.resize(Duration::ZERO);
-        admission
+        }
     }
 
     /// Fits the capacities to the distance between the servers.
     fn resize(&self, round_trip: Duration) {
         for (class, share) in Class::ALL.iter().zip(&self.shares) {
             let mut queue = share.lock();
-            queue.capacity = class.capacity(*PROCESSORS, round_trip);
+            (share.round_trip_us).store(round_trip.as_micros() as u64, Ordering::Relaxed);
+            // Each small write adjusts its own class's window.
+            if *class != Class::Writes {
+                queue.capacity = class.capacity(*PROCESSORS, round_trip);
+            }
             share.dispatch(&mut queue);
         }
     }
@@ -232,11 +256,27 @@ impl Admission {
     /// Refuses a read's answer while memory is short, if it is bulk or others wait unread.
     pub(crate) fn check_answer(&self, bytes: usize) -> Result<(), Refusal> {
         let is_short = || self.memory.pressure() >= Pressure::Short || bytes > self.room();
-        let has_backlog = || self.memory.unsent() >= UNSENT_BYTES_MAX;
-        match bytes >= COUNTED_BYTES && is_short() && (bytes >= BULK_ANSWER_BYTES || has_backlog())
+        match bytes >= COUNTED_BYTES
+            && is_short()
+            && (bytes >= BULK_ANSWER_BYTES || self.has_backlog())
         {
             true => Err(self.refuse(Class::RangeReads)),
             false => Ok(()),
+        }
+    }
+
+    /// Whether clients have much left to read.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.memory.unsent() >= UNSENT_BYTES_MAX
+    }
+
+    /// Refuses to begin or continue a watch: a heavy caller's while memory is short, and anybody's
+    /// as the last resort.
+    pub(crate) fn check_stream(&self, is_heavy: bool) -> Result<(), Refusal> {
+        match self.memory.pressure() {
+            Pressure::None => Ok(()),
+            Pressure::Short | Pressure::Critical if !is_heavy => Ok(()),
+            _ => Err(self.refuse(Class::CatchUps)),
         }
     }
 
@@ -266,18 +306,12 @@ impl Admission {
         }
     }
 
-    /// Waits until a watch may send a large piece. Only a few do in each turn of the event loop, so
-    /// a keep-alive does not wait for all watchers of a large value.
-    pub(crate) async fn pace_large_piece(&self) {
-        let _permit = self.large_pieces.acquire().await;
-        tokio::task::yield_now().await;
-    }
-
     /// Waits until a watch may read old changes. It cannot be refused, so it lines up again, behind
     /// those that can still finish in time.
     pub(crate) async fn admit_catch_up(&self, user: &Principal) -> Seat {
         loop {
             if self.memory.pressure() < Pressure::Critical
+                && self.check_answer(COUNTED_BYTES).is_ok()
                 && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
             {
                 return seat;
@@ -297,8 +331,11 @@ impl Admission {
         let seat = || Seat {
             share: Arc::clone(share),
             cost,
+            since: Instant::now(),
         };
-        let Origin { address, timeout } = ORIGIN.try_get().unwrap_or_default();
+        let Origin {
+            address, timeout, ..
+        } = ORIGIN.try_get().unwrap_or_default();
         let mut waiting = {
             let mut queue = share.lock();
             if queue.try_take(cost) {
@@ -374,7 +411,7 @@ mod tests {
 
     use super::*;
 
-    fn start() -> (Admission, Principal) {
+    pub(super) fn start() -> (Admission, Principal) {
         let admission = Admission::new(
             Arc::new(Metrics::new("1")),
             Memory::with_limit(Some(1 << 30)),
@@ -405,8 +442,8 @@ mod tests {
         let timeout = Some(Duration::from_millis(2));
         let hurried = ORIGIN.scope(
             Origin {
-                address: None,
                 timeout,
+                ..Origin::default()
             },
             admission.admit_read(&user),
         );

@@ -32,6 +32,7 @@ mod node_stream;
 mod operations;
 mod overload;
 mod proofs;
+mod pulled;
 mod record;
 mod refusal;
 mod replicas;

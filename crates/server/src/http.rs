@@ -3,8 +3,12 @@
 //! Accepts connections, enforces limits, and tells proxies who leads a group. The APIs themselves
 //! are in `api` and `etcd`.
 
+mod kind;
 pub(crate) mod limits;
+pub(crate) mod meter;
+mod pacer;
 mod record;
+mod socket;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -19,22 +23,26 @@ use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
+use futures_util::FutureExt;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use quorate_types::{Action, GroupName, Principal};
+use quorate_wire::PolledLast;
 use quorate_wire::api::{ApiError, Phase};
-use quorate_wire::{PolledLast, Unvectored};
 use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
-use tokio_util::io::InspectReader;
+use tokio_util::task::AbortOnDropHandle;
 use tonic::codegen::Service as _;
 
-use crate::admission::{ORIGIN, Origin};
+use self::meter::Meter;
+use self::pacer::{Paced, Pacer};
+use self::socket::Socket;
+use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
 use crate::etcd::{Etcd, Gate};
@@ -63,6 +71,7 @@ pub(crate) struct Routes {
     pub(crate) router: Router,
     /// Serves the most frequent calls without the router.
     pub(crate) gate: Option<Gate>,
+    pub(crate) admission: Arc<Admission>,
 }
 
 /// Serves the calls of one connection.
@@ -70,6 +79,7 @@ struct Service {
     principal: Principal,
     address: Option<SocketAddr>,
     routes: Arc<Routes>,
+    meter: Arc<Meter>,
 }
 
 impl hyper::service::Service<Request<Incoming>> for Service {
@@ -77,21 +87,23 @@ impl hyper::service::Service<Request<Incoming>> for Service {
     type Error = Infallible;
     type Future = Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
 
-    fn call(&self, request: Request<Incoming>) -> Self::Future {
-        let mut request = request.map(Body::new);
+    fn call(&self, mut request: Request<Incoming>) -> Self::Future {
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
         let header = request.headers().get("grpc-timeout");
         let origin = Origin {
             address: self.address,
             timeout: header.and_then(|it| quorate_wire::grpc_timeout(it.to_str().ok()?)),
+            is_json: !access::is_grpc(request.headers()),
         };
-        Box::pin(ORIGIN.scope(origin, async move {
+        let handler = move |request: Request<Body>| async move {
             match &routes.gate {
-                Some(gate) if Gate::serves(request.uri().path()) => Ok(gate.call(request).await),
-                _ => routes.router.clone().call(request).await,
+                Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
+                _ => routes.router.clone().call(request).await.into_response(),
             }
-        }))
+        };
+        let serving = Arc::clone(&self.meter).serve(request, handler);
+        Box::pin(ORIGIN.scope(origin, serving).map(Ok))
     }
 }
 
@@ -126,8 +138,10 @@ impl Clients {
 async fn accept_until(parts: ClientListener, left: oneshot::Receiver<()>) {
     let graceful = GracefulShutdown::new();
     let mut connections = JoinSet::new();
+    let pacer = Pacer::new(tokio::runtime::Handle::current().metrics().num_workers());
+    let _pacing = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&pacer).run()));
     tokio::select! {
-        () = accept_forever(parts, &graceful, &mut connections) => {}
+        () = accept_forever(parts, &pacer, &graceful, &mut connections) => {}
         _ = left => {}
     }
     graceful.shutdown().await;
@@ -135,6 +149,7 @@ async fn accept_until(parts: ClientListener, left: oneshot::Receiver<()>) {
 
 async fn accept_forever(
     parts: ClientListener,
+    pacer: &Arc<Pacer>,
     graceful: &GracefulShutdown,
     connections: &mut JoinSet<()>,
 ) {
@@ -172,9 +187,10 @@ async fn accept_forever(
         let tls = tls.as_ref().map(|port| port.acceptor());
         let (routes, metrics) = (Arc::clone(&routes), Arc::clone(&metrics));
         let (watcher, closed) = (graceful.watcher(), Arc::clone(&closed));
+        let pacer = Arc::clone(pacer);
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
-            if let Err(error) = serve(stream, place, tls, routes, watcher).await {
+            if let Err(error) = serve(stream, place, tls, routes, &pacer, watcher).await {
                 metrics.http_garbage.increment(1);
                 let is_limit = limits::is_exceeded(error.as_ref());
                 metrics.http_limit_closures.increment(u64::from(is_limit));
@@ -212,6 +228,7 @@ async fn serve(
     place: OwnedSemaphorePermit,
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
+    pacer: &Arc<Pacer>,
     watcher: Watcher,
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
@@ -219,46 +236,52 @@ async fn serve(
     let service = |principal| Service {
         principal,
         address,
+        meter: Meter::new(Arc::clone(&routes.admission), pacer.lane()),
         routes,
     };
     match tls {
         Some(tls) => {
-            let stream = timeout(FIRST_BYTE_TIMEOUT, tls.accept(stream)).await??;
+            let handshake = Paced::new(pacer.lane()).run(tls.accept(stream));
+            let stream = timeout(FIRST_BYTE_TIMEOUT, handshake).await??;
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(stream, place, service(principal), watcher).await
+            serve_http(
+                Socket::new(stream, pacer, place),
+                service(principal),
+                watcher,
+            )
+            .await
         }
         None => {
             if timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut [0])).await?? == 0 {
                 return Ok(());
             }
             let principal = crate::tls::anonymous();
-            serve_http(stream, place, service(principal), watcher).await
+            serve_http(
+                Socket::new(stream, pacer, place),
+                service(principal),
+                watcher,
+            )
+            .await
         }
     }
 }
 
 async fn serve_http<S>(
-    stream: S,
-    place: OwnedSemaphorePermit,
+    socket: Socket<S>,
     service: Service,
     watcher: Watcher,
 ) -> Result<(), BoxError>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    // The socket owns its place, because a WebSocket outlives this call.
-    let stream = InspectReader::new(stream, move |_: &[u8]| {
-        let _held = &place;
-    });
     let builder = limits::builder();
-    let connection =
-        builder.serve_connection_with_upgrades(TokioIo::new(Unvectored(stream)), service);
+    let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket), service);
     PolledLast::new(watcher.watch(connection)).await
 }
 
 /// All routes of the client port.
 pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
-    let gate = Gate::new(etcd);
+    let (gate, admission) = (Gate::new(etcd), Arc::clone(&api.calls.admission));
     let grpc = quorate_wire::routes(Arc::new(ServerApi {
         state: Arc::clone(&api),
     }))
@@ -279,6 +302,7 @@ pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
     Routes {
         router,
         gate: Some(gate),
+        admission,
     }
 }
 

@@ -516,6 +516,7 @@ fn start(
             routes: Routes {
                 router: probes::routes(Arc::clone(&api), stop.clone()),
                 gate: None,
+                admission: Arc::clone(&api.calls.admission),
             },
             connections_max: http::limits::PROBE_CONNECTIONS_MAX,
             metrics: Arc::clone(&metrics),

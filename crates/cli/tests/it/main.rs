@@ -30,6 +30,7 @@ mod lock;
 mod lock_sdk;
 mod many_groups;
 mod members;
+mod memory;
 mod nodes;
 mod op;
 mod op_redis;

@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 /// The rest is for snapshots, the kernel's buffers, and what other servers have admitted.
 const SHORT_PERCENT: u64 = 65;
 const CRITICAL_PERCENT: u64 = 80;
+const EXHAUSTED_PERCENT: u64 = 87;
 /// Version 1 of cgroups writes "no limit" as a number above this.
 const UNLIMITED: u64 = 1 << 60;
 
@@ -22,6 +23,8 @@ pub(super) enum Pressure {
     Short,
     /// All that adds data is refused.
     Critical,
+    /// Watches are refused too.
+    Exhausted,
 }
 
 #[derive(Debug)]
@@ -73,6 +76,7 @@ impl Memory {
     pub(super) fn pressure(&self) -> Pressure {
         let used = self.in_use();
         match self.limit().map(|limit| used * 100 / limit.max(1)) {
+            Some(EXHAUSTED_PERCENT..) => Pressure::Exhausted,
             Some(CRITICAL_PERCENT..) => Pressure::Critical,
             Some(SHORT_PERCENT..) => Pressure::Short,
             _ => Pressure::None,
@@ -88,6 +92,12 @@ impl Memory {
         };
         let room = (limit / 100 * percent).saturating_sub(self.in_use());
         usize::try_from(room).unwrap_or(usize::MAX)
+    }
+
+    /// The memory for all requests under way.
+    pub(super) fn request_budget(&self) -> usize {
+        let limit = self.limit().unwrap_or_else(|| *HOST_BYTES) as usize;
+        (self.room_before(Pressure::Critical) / 2).clamp(limit / 32, limit / 4)
     }
 
     /// Describes a shortage for people.

@@ -11,7 +11,7 @@ use super::memory::cgroup_limit;
 use crate::api::ApiState;
 use crate::metrics::resident_bytes;
 
-const MEMORY_INTERVAL: Duration = Duration::from_millis(50);
+const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
 const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Most users that get a series in the metrics.

@@ -12,9 +12,12 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{Admission, ORIGIN, Origin};
 
-const TURN: Duration = Duration::from_millis(500);
+const TURN: Duration = Duration::from_secs(2);
+/// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
+/// end of the queue, since strict order would give every turn to one that is about to give up.
+const ASSUMED_TIMEOUT: Duration = Duration::from_secs(1);
 /// A turn ends early if no piece was asked for in this time: its client reads slowly.
-const IDLE_MAX: Duration = Duration::from_millis(25);
+const IDLE_MAX: Duration = Duration::from_millis(100);
 
 /// One stream's right to read old changes.
 pub(crate) struct Turn {
@@ -40,7 +43,10 @@ impl Turn {
         Self {
             admission,
             user,
-            origin: ORIGIN.try_get().unwrap_or_default(),
+            origin: Origin {
+                timeout: Some(ASSUMED_TIMEOUT),
+                ..ORIGIN.try_get().unwrap_or_default()
+            },
             wake,
             is_behind: false,
             asked: None,

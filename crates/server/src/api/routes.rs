@@ -7,16 +7,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_coord::{Rejection, State};
-use quorate_types::{Action, GroupName, Revision, Route};
+use quorate_types::{Action, GroupName, Revision};
 use quorate_wire::api::{ApiError, ApiStream, Caller, Freshness, RouteUpdate, WatchRoutes};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 
+use super::pulled::pulled;
+use super::watch::OpenStream;
 use super::{ApiState, refusal};
 use crate::access::StandingRight;
 
 /// About the most bytes in one part of an update.
-const PART_BYTES: usize = 1024 * 1024;
+const PART_BYTES: usize = 64 * 1024;
 /// How often an idle watcher hears that its server is alive, and reaches a leader.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -38,19 +39,12 @@ pub(super) async fn start(
     }
     let prefix = Some(format!("{}/", request.set));
     let right = StandingRight::new(caller.principal, Action::View, prefix);
-    let (sender, receiver) = mpsc::channel(1);
-    tokio::spawn(async move {
-        api.metrics.watch_streams.increment(1.0);
-        tokio::select! {
-            Err(error) = watch(&api, &request.set, right, &sender) => {
-                // The watch ends whether or not its watcher hears why.
-                let _ = sender.send(Err(error)).await;
-            }
-            () = sender.closed() => {}
-        }
-        api.metrics.watch_streams.decrement(1.0);
-    });
-    Ok(Box::pin(ReceiverStream::new(receiver)))
+    Ok(pulled(|sender| async move {
+        let _open = OpenStream::new(&api.metrics);
+        let Err(error) = watch(&api, &request.set, right, &sender).await;
+        // The watch ends whether or not its watcher hears why.
+        let _ = sender.send(Err(error)).await;
+    }))
 }
 
 fn check_set(state: &State, set: &GroupName) -> Result<(), ApiError> {
@@ -79,14 +73,12 @@ async fn watch(
         right.check(state)?;
         check_set(state, set)?;
         elected.extend(state.shards_changed_after(set, known).cloned());
-        let is_of_set = |name: &GroupName| state.shard(name).is_some_and(|it| it.set == *set);
-        let names = std::mem::take(&mut elected).into_iter().filter(is_of_set);
-        let routes: Vec<_> = names.filter_map(|name| state.route(&name)).collect();
+        elected.retain(|name| state.shard(name).is_some_and(|it| it.set == *set));
         known = state.revision();
-        drop(version);
-        if !routes.is_empty() || is_idle {
-            send(sender, known, routes).await;
+        if !elected.is_empty() || is_idle {
+            send(sender, state, std::mem::take(&mut elected)).await;
         }
+        drop(version);
         is_idle = false;
         tokio::select! {
             _ = assignments.changed() => {}
@@ -106,10 +98,10 @@ async fn watch(
     }
 }
 
-/// Sends an update in parts. If the watcher is gone, the caller notices the closed channel.
-async fn send(sender: &Sender, revision: Revision, routes: Vec<Route>) {
-    let (mut part, mut bytes) = (Vec::new(), 0);
-    for route in routes {
+/// Sends an update in parts, each made when the watcher is ready for it.
+async fn send(sender: &Sender, state: &State, shards: BTreeSet<GroupName>) {
+    let (revision, mut part, mut bytes) = (state.revision(), Vec::new(), 0);
+    for route in shards.into_iter().filter_map(|it| state.route(&it)) {
         let replicas = route.replicas.iter();
         let sizes = replicas.map(|(node, at)| node.as_str().len() + at.concat().len() + 16);
         // The leader is listed twice.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use quorate_types::{Action, LogIndex, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, WatchGroups, WatchItem};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 
+use super::pulled::pulled;
 use super::{ApiState, REACH_TIMEOUT, convert};
 use crate::access::StandingRight;
 use crate::contact::NO_LEADER_TIME;
@@ -18,10 +18,7 @@ use crate::metrics::Metrics;
 /// must stay well below the largest message.
 const CHUNK_GROUPS: usize = 256;
 /// Maximum size of configurations in one piece.
-const CHUNK_BYTES: usize = 1024 * 1024;
-/// Items queued for a slow watcher. Beyond that, it falls behind in the ring, which is bounded,
-/// too.
-const QUEUE_ITEMS: usize = 64;
+const CHUNK_BYTES: usize = 64 * 1024;
 /// How often a watcher without changes is told its progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -50,23 +47,20 @@ pub(super) async fn start(
     let prefix = Some(request.prefix.clone());
     let mut right = StandingRight::new(caller.principal, Action::View, prefix);
     right.check(&api.publisher.version().state)?;
-    let (sender, receiver) = mpsc::channel(QUEUE_ITEMS);
-    tokio::spawn(async move {
+    Ok(pulled(|sender| async move {
         let _open = OpenStream::new(&api.metrics);
-        // Ends when the watcher is gone, which the next send or the closed channel shows.
         tokio::select! {
             Err(Gone) = watch(&api, &request.prefix, &mut right, &sender) => {}
             error = api.contact.lost() => drop(sender.send(Err(error)).await),
-            () = sender.closed() => {}
         }
-    });
-    Ok(Box::pin(ReceiverStream::new(receiver)))
+    }))
 }
 
-struct OpenStream<'a>(&'a Metrics);
+/// Counts a watch in the metrics, until it is dropped.
+pub(super) struct OpenStream<'a>(&'a Metrics);
 
 impl<'a> OpenStream<'a> {
-    fn new(metrics: &'a Metrics) -> Self {
+    pub(super) fn new(metrics: &'a Metrics) -> Self {
         metrics.watch_streams.increment(1.0);
         Self(metrics)
     }

@@ -9,35 +9,20 @@ use std::task::{Context, Poll};
 use axum::body::Body;
 use axum::http::{HeaderMap, Response};
 use bytes::Bytes;
-use http_body_util::BodyExt as _;
 use hyper::body::{Body as HttpBody, Frame};
 use tokio::sync::mpsc;
 use tonic::Status;
 
 use super::{Caller, Etcd, MESSAGE_BYTES_MAX, errors};
 pub(super) use crate::admission::LARGE_BYTES;
-use crate::admission::{COUNTED_BYTES, Counted, Seat};
+use crate::admission::{Counted, Seat, answer_copies};
 
 /// Marks an answer as large, and holds its read's seat until it is encoded.
 #[derive(Clone)]
-struct Large {
+pub(super) struct Large {
     _seat: Option<Arc<Seat>>,
-}
-
-/// Marks an answer whose bytes count until its client has read them.
-#[derive(Clone)]
-struct Unsent(Arc<Counted>);
-
-/// A piece of such an answer, which counts as unsent until HTTP/2 drops it.
-struct Piece {
-    bytes: Bytes,
-    _unsent: Arc<Counted>,
-}
-
-impl AsRef<[u8]> for Piece {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
+    /// Counts the answer until the client port has it.
+    unsent: Arc<Counted>,
 }
 
 impl Etcd {
@@ -50,9 +35,12 @@ impl Etcd {
     ) -> Result<tonic::Response<T>, Status> {
         let admission = Arc::clone(&self.api.calls.admission);
         let seat = admission.admit_read(&caller.sharer()).await;
+        let copies = answer_copies();
         let checked = move || {
             let (answer, bytes) = work()?;
-            admission.check_answer(bytes).map_err(errors::of_refusal)?;
+            admission
+                .check_answer(copies * bytes)
+                .map_err(errors::of_refusal)?;
             Ok((answer, bytes))
         };
         (self.build_aside(Some(seat.map_err(errors::of_refusal)?), checked)).await
@@ -70,39 +58,20 @@ impl Etcd {
             .await
             .map_err(|_| Status::internal("quorate: the read failed; see the server's log"))?;
         let (answer, bytes) = built?;
-        Ok(self.counted(answer, bytes, seat))
-    }
-
-    /// Wraps an answer of about `bytes`.
-    pub(super) fn counted<T>(
-        &self,
-        answer: T,
-        bytes: usize,
-        seat: Option<Seat>,
-    ) -> tonic::Response<T> {
         let mut response = tonic::Response::new(answer);
-        if bytes >= COUNTED_BYTES {
-            let unsent = Arc::new(self.api.calls.admission.unsent(bytes));
-            response.extensions_mut().insert(Unsent(unsent));
-        }
         if bytes >= LARGE_BYTES {
             let _seat = seat.map(Arc::new);
-            response.extensions_mut().insert(Large { _seat });
+            let unsent = Arc::new(self.api.calls.admission.unsent(answer_copies() * bytes));
+            response.extensions_mut().insert(Large { _seat, unsent });
         }
-        response
+        Ok(response)
     }
 }
 
 pub(super) fn finish(mut response: Response<Body>) -> Response<Body> {
     rename(response.headers_mut());
-    if let Some(Unsent(unsent)) = response.extensions_mut().remove() {
-        let counted = move |frame: Frame<Bytes>| {
-            let _unsent = Arc::clone(&unsent);
-            frame.map_data(|bytes| Bytes::from_owner(Piece { bytes, _unsent }))
-        };
-        response = response.map(|body| Body::new(body.map_frame(counted)));
-    }
-    match response.extensions_mut().remove::<Large>() {
+    // The gateway needs the mark too.
+    match response.extensions().get::<Large>().cloned() {
         Some(place) => response.map(|body| encode_aside(body, place)),
         None => response,
     }
@@ -113,6 +82,7 @@ type FrameResult = Result<Frame<Bytes>, axum::Error>;
 /// Moves the encoding of a body to a blocking thread.
 fn encode_aside(mut body: Body, place: Large) -> Body {
     let (sender, frames) = mpsc::channel(4);
+    let unsent = Some(Arc::clone(&place.unsent));
     let handle = tokio::runtime::Handle::current();
     tokio::task::spawn_blocking(move || {
         handle.block_on(async move {
@@ -124,12 +94,13 @@ fn encode_aside(mut body: Body, place: Large) -> Body {
             }
         });
     });
-    Body::new(Aside { frames })
+    Body::new(Aside { frames, unsent })
 }
 
 /// A body whose frames come from another thread.
 struct Aside {
     frames: mpsc::Receiver<FrameResult>,
+    unsent: Option<Arc<Counted>>,
 }
 
 impl HttpBody for Aside {
@@ -140,7 +111,9 @@ impl HttpBody for Aside {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        self.frames.poll_recv(cx)
+        let polled = self.frames.poll_recv(cx);
+        self.unsent.take_if(|_| polled.is_ready());
+        polled
     }
 }
 

@@ -69,6 +69,11 @@ pub(super) fn size_bytes(kv: &KeyValue) -> usize {
     kv.key.len() + kv.value_len() + 32
 }
 
+/// The most memory that [`key_value`] takes.
+pub(super) fn memory_bytes(kv: &KeyValue) -> usize {
+    size_of::<mvccpb::KeyValue>() + size_bytes(kv).min(2 * SHARED_BYTES_MIN)
+}
+
 pub(super) fn key_range(key: &[u8], range_end: &[u8]) -> KeyRange {
     KeyRange {
         key: Blob::from(key),

@@ -30,6 +30,7 @@ mod codec;
 mod json;
 mod websocket;
 
+use super::answers::Large;
 use body::{Trouble, Values};
 use codec::Raw;
 
@@ -113,8 +114,9 @@ const AUTH: &str = "etcdserverpb.Auth";
 const ELECTION: &str = "v3electionpb.Election";
 const LOCK: &str = "v3lockpb.Lock";
 
-/// Larger answers are converted to JSON on a blocking thread.
-const LARGE_BYTES: usize = 256 * 1024;
+/// Larger answers are converted to JSON on a blocking thread. Smaller ones include any single value
+/// of a watch, of which there may be thousands at once.
+const LARGE_BYTES: usize = 4 << 20;
 /// Messages of a caller's stream that may wait for the service.
 const QUEUE_MESSAGES: usize = 16;
 
@@ -244,8 +246,8 @@ async fn ask(
         return Ok(streamed(stream));
     }
     let answered = client.unary(request, method.path.clone(), Raw).await;
-    let message = answered.map_err(|status| error(&status))?.into_inner();
-    let text = transcode(message, method)
+    let (_, message, mut extensions) = answered.map_err(|status| error(&status))?.into_parts();
+    let text = transcode(message, method, extensions.remove())
         .await
         .map_err(|status| error(&status))?;
     Ok(with_json(StatusCode::OK, text.into()))
@@ -318,12 +320,20 @@ fn encode(method: &Method, json: Result<serde_json::Value, Trouble>) -> Result<B
     Err(Status::invalid_argument(malformed))
 }
 
-async fn transcode(message: Bytes, method: &Arc<Method>) -> Result<String, Status> {
-    let transcoded = if message.len() > LARGE_BYTES {
+/// A large read keeps its seat until this is done.
+async fn transcode(
+    message: Bytes,
+    method: &Arc<Method>,
+    large: Option<Large>,
+) -> Result<String, Status> {
+    let transcoded = if large.is_some() || message.len() > LARGE_BYTES {
         let method = Arc::clone(method);
-        tokio::task::spawn_blocking(move || json::transcode(message, &method.output))
-            .await
-            .expect("writing JSON does not panic, and is not cancelled")
+        tokio::task::spawn_blocking(move || {
+            let _large = large;
+            json::transcode(message, &method.output)
+        })
+        .await
+        .expect("writing JSON does not panic, and is not cancelled")
     } else {
         json::transcode(message, &method.output)
     };
@@ -340,7 +350,7 @@ fn results<G: Send + 'static>(
     futures_util::stream::unfold(begin, |going| async {
         let (mut stream, method, guard) = going?;
         let line = match stream.next().await? {
-            Ok(message) => transcode(message, &method).await,
+            Ok(message) => transcode(message, &method, None).await,
             Err(status) => Err(status),
         };
         Some(match line {
@@ -358,11 +368,18 @@ fn streamed(lines: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'stati
 }
 
 fn with_json(status: StatusCode, body: Body) -> Response {
-    (status, [(header::CONTENT_TYPE, "application/json")], body).into_response()
+    let retry = (status == StatusCode::TOO_MANY_REQUESTS).then_some([(header::RETRY_AFTER, "1")]);
+    (
+        status,
+        [(header::CONTENT_TYPE, "application/json")],
+        retry,
+        body,
+    )
+        .into_response()
 }
 
 /// An error in the format of etcd's gateway.
-fn error(status: &Status) -> Response {
+pub(super) fn error(status: &Status) -> Response {
     let mut said = String::new();
     json::write_string(status.message(), &mut said);
     let code = status.code() as i32;

@@ -12,6 +12,7 @@ use tonic::{Request, Response, Status};
 
 use super::answers::LARGE_BYTES;
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
+use crate::admission::answer_copies;
 use crate::admission::turn::Pace;
 use crate::publish::Version;
 
@@ -47,7 +48,7 @@ impl Etcd {
     ) -> Result<Response<T>, Status> {
         let (keys, bytes) = convert::weight(&reply);
         if keys < MANY_KEYS && bytes < LARGE_BYTES {
-            return Ok(self.counted(convert(&reply), bytes, None));
+            return Ok(Response::new(convert(&reply)));
         }
         self.build_aside(None, move || Ok((convert(&reply), bytes)))
             .await
@@ -95,9 +96,10 @@ impl Kv for Etcd {
             let bytes = reply.kvs.iter().map(convert::size_bytes).sum();
             if bytes < LARGE_BYTES {
                 (self.api.calls.admission.check_answer(bytes)).map_err(errors::of_refusal)?;
-                return Ok(self.counted(convert::range_response(&reply, header), bytes, None));
+                return Ok(Response::new(convert::range_response(&reply, header)));
             }
         }
+        let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
         self.aside(&caller, move || {
             let reply = version
                 .state
@@ -105,6 +107,9 @@ impl Kv for Etcd {
                 .range(&range)
                 .map_err(|e| errors::of_kv(&e))?;
             let bytes = reply.kvs.iter().map(convert::size_bytes).sum();
+            // With short keys, converting them takes more memory than the answer itself.
+            let converted = reply.kvs.iter().map(convert::memory_bytes).sum::<usize>();
+            (admission.check_answer(copies * (converted + bytes))).map_err(errors::of_refusal)?;
             Ok((convert::range_response(&reply, header), bytes))
         })
         .await
@@ -362,8 +367,7 @@ impl Etcd {
         };
         if is_small {
             let reply = read(&txn)?;
-            let (_, bytes) = convert::txn_weight(&reply);
-            return Ok(self.counted(convert::txn_response(&reply, header), bytes, None));
+            return Ok(Response::new(convert::txn_response(&reply, header)));
         }
         self.aside(caller, move || {
             let reply = read(&txn)?;

@@ -6,7 +6,7 @@ use tonic::Status;
 
 use super::kv::MANY_KEYS;
 use super::{Caller, Etcd, errors};
-use crate::admission::{BULK_ANSWER_BYTES, Counted};
+use crate::admission::{BULK_ANSWER_BYTES, Counted, answer_copies};
 
 fn only_deletes(op: &KvOp) -> bool {
     match op {
@@ -41,6 +41,7 @@ impl Etcd {
                 measured.await?.into_inner()
             }
         };
+        let bytes = bytes * if only_deletes(op) { 1 } else { answer_copies() };
         if bytes > room {
             return Err(Status::resource_exhausted(format!(
                 "quorate: the request needs more than the {} MiB of memory that this server has \

@@ -133,6 +133,7 @@ impl Etcd {
 
     fn may_watch(&self, context: &Request<()>, range: &KeyRange) -> Result<(), Status> {
         let caller = self.caller(context)?;
+        (self.api.calls.admission.check_stream(false)).map_err(errors::of_refusal)?;
         let version = self.api.publisher.version();
         caller.check(version.state.auth(), |auth, user| {
             auth.check_range(user, range)
@@ -242,6 +243,7 @@ fn in_words(status: &Status) -> String {
         Code::Unauthenticated => "Unauthenticated",
         Code::InvalidArgument => "InvalidArgument",
         Code::FailedPrecondition => "FailedPrecondition",
+        Code::ResourceExhausted => "ResourceExhausted",
         Code::Unavailable => "Unavailable",
         _ => "Unknown",
     };

@@ -5,6 +5,7 @@
 //! pages can set.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::ws::{Message, Utf8Bytes, WebSocket, WebSocketUpgrade};
@@ -18,6 +19,7 @@ use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use super::body::BYTES_MAX;
+use crate::http::meter::Meter;
 
 /// The subprotocol before the token, which is confirmed to the caller.
 const PROTOCOL: &str = "Bearer";
@@ -40,6 +42,7 @@ where
     }
     let token = token(&parts.headers);
     let principal = parts.extensions.remove::<Principal>();
+    let meter = parts.extensions.remove::<Arc<Meter>>();
     let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(BYTES_MAX);
     upgrade.on_upgrade(async move |socket| {
         let (mut told, said) = socket.split();
@@ -50,8 +53,12 @@ where
         if let Some(principal) = principal {
             request.extensions_mut().insert(principal);
         }
-        let lines = answer(request).await.into_body().into_data_stream();
+        let mut lines = answer(request).await.into_body();
+        if let Some(meter) = meter {
+            lines = meter.stream(lines);
+        }
         let messages = lines
+            .into_data_stream()
             .filter_map(async |line| message(&line.ok()?))
             .take_until(left)
             .map(Ok);

@@ -17,8 +17,8 @@ use crate::etcd::{MESSAGE_BYTES_MAX, convert};
 /// What gRPC puts before a message: a flag and the length.
 const PREFIX_BYTES: usize = 5;
 const PIECE_BYTES: usize = 64 << 10;
-/// A piece of this size waits for its turn, and a value of this size is not copied.
-pub(super) const LARGE_PIECE_BYTES: usize = 8 << 10;
+/// A value of this size is not copied.
+const LARGE_PIECE_BYTES: usize = 8 << 10;
 
 // Field numbers in `WatchResponse`, `Event` and `KeyValue`.
 const EVENTS_TAG: u32 = 11;

@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
-use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use axum::http;
@@ -20,8 +19,7 @@ use tonic::server::{Grpc, NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Answers;
-use super::answer::{LARGE_PIECE_BYTES, Pieces};
-use crate::admission::Admission;
+use super::answer::Pieces;
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
 
 /// Most messages that are ready together and share a piece.
@@ -58,8 +56,7 @@ impl Service<http::Request<Body>> for WatchService {
                 .streaming(WatchMethod(&etcd, &mut answers), request)
                 .await;
             if let Some(answers) = answers {
-                let admission = Arc::clone(&etcd.api.calls.admission);
-                *response.body_mut() = Body::new(StreamBody::new(frames(answers, admission)));
+                *response.body_mut() = Body::new(StreamBody::new(frames(answers)));
             }
             Ok(response)
         })
@@ -81,27 +78,17 @@ impl StreamingService<pb::WatchRequest> for WatchMethod<'_> {
 }
 
 /// The body of the response. A watch ends only with an error, which goes into the trailers.
-fn frames(
-    answers: Answers,
-    admission: Arc<Admission>,
-) -> impl Stream<Item = Result<Frame<Bytes>, Status>> {
+fn frames(answers: Answers) -> impl Stream<Item = Result<Frame<Bytes>, Status>> {
     let state = (
         answers.ready_chunks(BATCH_MAX),
         Pieces::default(),
         None::<Status>,
-        admission,
     );
     stream::unfold(Some(state), async |state| {
-        let (mut batches, mut pieces, mut end, admission) = state?;
+        let (mut batches, mut pieces, mut end) = state?;
         loop {
             if let Some(piece) = pieces.next() {
-                if piece.len() >= LARGE_PIECE_BYTES {
-                    admission.pace_large_piece().await;
-                }
-                return Some((
-                    Ok(Frame::data(piece)),
-                    Some((batches, pieces, end, admission)),
-                ));
+                return Some((Ok(Frame::data(piece)), Some((batches, pieces, end))));
             }
             if let Some(status) = end {
                 let mut trailers = http::HeaderMap::new();

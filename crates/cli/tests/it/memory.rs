@@ -1,0 +1,140 @@
+//! That no flood takes a server beyond its memory limit, or keeps a quiet client from writing.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use prost::Message;
+use quorate_client::{Client, ClientOptions};
+use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb};
+
+use crate::harness::{Cluster, Process};
+
+const LIMIT_MIB: usize = 400;
+const VALUE_BYTES: usize = 1 << 20;
+
+/// A cluster whose first server finds a limit in a mount namespace of its own.
+struct Limited {
+    server: Process,
+    client: Client,
+    address: String,
+    _cluster: Cluster,
+}
+
+impl Limited {
+    async fn start() -> Option<Self> {
+        let script = format!(
+            "mount -t tmpfs limit /sys/fs/cgroup && cd /sys/fs/cgroup && mkdir memory && \
+             echo {} | tee memory.max > memory/memory.limit_in_bytes && exec \"$@\"",
+            LIMIT_MIB << 20
+        );
+        let limited = || {
+            let mut command = Command::new("unshare");
+            command.args(["-m", "sh", "-c", &script, "sh"]);
+            command.stderr(Stdio::null());
+            command
+        };
+        if !limited().arg("true").status().is_ok_and(|it| it.success()) {
+            writeln!(std::io::stderr(), "SKIPPED: cannot make a mount namespace").unwrap();
+            return None;
+        }
+        let mut cluster = Cluster::prepare();
+        let plain = cluster.server_command(0);
+        let server = Process::spawn(limited().arg(plain.get_program()).args(plain.get_args()));
+        (1..3).for_each(|it| cluster.start_server(it));
+        cluster.wait_ready();
+        let client = Client::lazy([cluster.endpoint(0)], ClientOptions::default()).unwrap();
+        client.kv().put("e/1", vec![0; VALUE_BYTES]).await.unwrap();
+        Some(Self {
+            server,
+            client,
+            address: cluster.endpoint(0).replace("http://", ""),
+            _cluster: cluster,
+        })
+    }
+
+    async fn assert_well(&self) {
+        self.client.kv().put("quiet", "1").await.unwrap();
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.server.id())).unwrap();
+        let mut words = status.split_whitespace().skip_while(|it| *it != "VmHWM:");
+        let peak_kib: usize = words.nth(1).unwrap().parse().unwrap();
+        assert!(peak_kib >> 10 < LIMIT_MIB, "{peak_kib} KiB");
+    }
+
+    /// Sends twice as many calls as fit, all at once, and reads only their headers.
+    async fn flood(
+        &self,
+        path: &str,
+        request: impl Message,
+    ) -> Vec<Result<http::Response<h2::RecvStream>, h2::Error>> {
+        let socket = tokio::net::TcpStream::connect(&self.address).await.unwrap();
+        let (sender, connection) = h2::client::handshake(socket).await.unwrap();
+        tokio::spawn(connection);
+        let length = u32::try_from(request.encoded_len()).unwrap().to_be_bytes();
+        let body = Bytes::from([&[0], &length[..], &request.encode_to_vec()].concat());
+        let call = async |_| {
+            let head = http::Request::post(format!("http://{}/{path}", self.address));
+            let head = head.header("content-type", "application/grpc").body(());
+            let mut sender = sender.clone().ready().await?;
+            let (response, mut up) = sender.send_request(head.unwrap(), false)?;
+            up.send_data(body.clone(), true)?;
+            response.await
+        };
+        join_all((0..2 * LIMIT_MIB).map(call)).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_requests_are_refused_before_they_have_arrived() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let request = pb::PutRequest {
+        key: "k".into(),
+        value: vec![0; VALUE_BYTES].into(),
+        lease: 7,
+        ..Default::default()
+    };
+    let answers = limited.flood("etcdserverpb.KV/Put", request).await;
+    let status = |it: &http::Response<_>| tonic::Status::from_header_map(it.headers());
+    let mut refusals = answers.iter().flatten().filter_map(status);
+    assert!(refusals.any(|it| it.message() == "etcdserver: too many requests"));
+    limited.assert_well().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unread_answers_of_calls_and_streams_stay_within_the_limit() {
+    for method in ["Leader", "Observe"] {
+        let Some(limited) = Limited::start().await else {
+            return;
+        };
+        let request = v3electionpb::LeaderRequest { name: "e".into() };
+        let path = format!("v3electionpb.Election/{method}");
+        let _unread = limited.flood(&path, request).await;
+        limited.assert_well().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_gateway_refuses_an_upload_that_does_not_fit_and_says_when_to_retry() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let begin = |_| {
+        let mut socket = TcpStream::connect(&limited.address).unwrap();
+        let head = "POST /v3/kv/put HTTP/1.1\r\nhost: q\r\ncontent-length: 2000000\r\n\r\n{";
+        socket.write_all(head.as_bytes()).unwrap();
+        socket
+    };
+    let mut uploads = Vec::from_iter((0..100).map(begin));
+    let mut head = [0; 200];
+    uploads[99].read_exact(&mut head).unwrap();
+    let head = String::from_utf8_lossy(&head);
+    assert!(
+        head.contains(" 429 ") && head.contains("retry-after: 1"),
+        "{head}"
+    );
+    limited.assert_well().await;
+}

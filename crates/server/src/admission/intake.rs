@@ -1,0 +1,80 @@
+//! The memory of requests, from their first byte until their answer begins.
+//!
+//! A connection may hold as much as all leave free (Choudhury and Hahne's dynamic threshold). So
+//! one gets half of the budget, many get equal parts, and a smaller caller always finds room.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use quorate_replica::Refusal;
+use quorate_replica::admission::Class;
+
+use super::Admission;
+
+/// A connection may hold this much even if the budget has shrunk below what others hold.
+const ASSURED_BYTES: usize = 32 << 10;
+
+/// What one request holds, until this is dropped.
+pub(crate) struct Intake {
+    admission: Arc<Admission>,
+    connection_bytes: Arc<AtomicUsize>,
+    bytes: usize,
+}
+
+impl Intake {
+    pub(crate) fn new(admission: &Arc<Admission>, connection_bytes: &Arc<AtomicUsize>) -> Self {
+        Self {
+            admission: Arc::clone(admission),
+            connection_bytes: Arc::clone(connection_bytes),
+            bytes: 0,
+        }
+    }
+
+    /// Drop the intake after a refusal.
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Refusal> {
+        let more = bytes.saturating_sub(self.bytes);
+        self.bytes += more;
+        let own = self.connection_bytes.fetch_add(more, Relaxed) + more;
+        let total = self.admission.request_bytes.fetch_add(more, Relaxed) + more;
+        match more == 0
+            || own <= ASSURED_BYTES
+            || own + total <= self.admission.memory.request_budget()
+        {
+            true => Ok(()),
+            false if bytes > ASSURED_BYTES => Err(self.admission.refuse(Class::BulkWrites)),
+            false => Err(self.admission.refuse(Class::Writes)),
+        }
+    }
+}
+
+impl Drop for Intake {
+    fn drop(&mut self) {
+        self.connection_bytes.fetch_sub(self.bytes, Relaxed);
+        self.admission.request_bytes.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn floods_leave_room_for_a_smaller_caller_and_give_all_back() {
+        let admission = Arc::new(super::super::tests::start().0);
+        let fill = |bytes| {
+            let connection = Arc::default();
+            Vec::from_iter(std::iter::from_fn(|| {
+                let mut intake = Intake::new(&admission, &connection);
+                intake.grow_to(bytes).ok().map(|()| intake)
+            }))
+        };
+        let floods = Vec::from_iter((0..600).map(|_| fill(1 << 20)));
+        assert_eq!((floods[0].len(), floods[1].len()), (128, 64));
+        assert_eq!(floods.iter().flatten().count(), 255);
+        assert_eq!(fill(100 << 10).len(), 5);
+        admission.memory.note(900 << 20);
+        assert_eq!(fill(8 << 10).len(), 4);
+        drop(floods);
+        assert_eq!(fill(1 << 20).len(), 16);
+    }
+}

@@ -1,0 +1,84 @@
+//! What the client port may do to a call under overload.
+
+/// The calls that sessions, tenures and the steering of an overload depend on.
+const VITAL: [&str; 12] = [
+    "Node",
+    "HostShards",
+    "HostReplicas",
+    "ReportReplicas",
+    "OfferSteps",
+    "OfferAgent",
+    "TakeSteps",
+    "TakeOrders",
+    "ReportStep",
+    "EndStep",
+    "PinMode",
+    "LimitRate",
+];
+/// How the names of the native API's reads begin.
+const READS: [&str; 6] = ["List", "Get", "Page", "Read", "Explain", "Describe"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// Never delayed or refused.
+    Vital,
+    /// Changes nothing, so a refusal may replace its answer.
+    Read,
+    /// A read with many answers, which may be ended between two of them.
+    Stream,
+    /// Refused only before its request is complete.
+    Other,
+}
+
+impl Kind {
+    pub(super) fn of(path: &str) -> Self {
+        match path.rsplit_once('/').unwrap_or_default() {
+            ("/etcdserverpb.Lease", "LeaseKeepAlive")
+            | ("/v3/lease" | "/v3beta/lease", "keepalive")
+            | ("/grpc.health.v1.Health", _)
+            | ("", "livez" | "readyz" | "health") => Self::Vital,
+            ("/etcdserverpb.KV", "RangeStream")
+            | ("/etcdserverpb.Watch", _)
+            | ("/v3electionpb.Election", "Observe")
+            | ("/v3" | "/v3beta", "watch")
+            | ("/v3/election" | "/v3beta/election", "observe")
+            | ("/quorate.v1.Quorate", "WatchGroups" | "WatchRoutes") => Self::Stream,
+            ("/quorate.v1.Quorate", name) if VITAL.contains(&name) => Self::Vital,
+            ("/quorate.v1.Quorate", name) if READS.iter().any(|it| name.starts_with(it)) => {
+                Self::Read
+            }
+            ("/v3electionpb.Election", "Leader") => Self::Read,
+            _ if path.starts_with("/leader/") || path.starts_with("/record/") => Self::Read,
+            _ => Self::Other,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_types::Action;
+
+    use super::*;
+    use crate::access::{CALLS, Needs};
+
+    #[test]
+    fn only_native_calls_that_change_nothing_may_lose_their_answer() {
+        let native = || CALLS.iter().filter(|it| it.0.starts_with("/quorate."));
+        for (path, needs) in native().filter(|it| !it.0.ends_with("ListAccess")) {
+            if matches!(Kind::of(path), Kind::Read | Kind::Stream) {
+                assert_eq!(*needs, Needs::Role(Action::View), "{path}");
+            }
+        }
+        let vital = native().filter(|it| Kind::of(it.0) == Kind::Vital);
+        assert_eq!(vital.count(), VITAL.len());
+    }
+
+    #[test]
+    fn a_call_of_the_gateway_is_vital_or_a_stream_if_its_grpc_call_is() {
+        for (json, grpc) in crate::etcd::json_paths() {
+            if Kind::of(&grpc) != Kind::Read {
+                assert_eq!(Kind::of(&json), Kind::of(&grpc), "{json}");
+            }
+        }
+    }
+}

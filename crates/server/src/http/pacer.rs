@@ -1,0 +1,252 @@
+//! Shares the threads of the client port fairly (docs/operating/overload.md#at-the-port).
+//!
+//! tokio runs ready tasks in order, so a keep-alive would wait for every call of a flood. Here all
+//! other work gets one time slice in each turn of the event loop. What does not fit waits, ordered
+//! by the time that its connection has used (start-time fair queuing).
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Context, Poll, Waker, ready};
+use std::time::{Duration, Instant};
+
+use tokio::sync::Notify;
+
+/// The time slice of each thread.
+const SLICE_US: u64 = 3_000;
+/// Tasks woken for each thread in a turn. tokio ends a turn after 61, so more would pile up.
+const BATCH: usize = 48;
+/// Charged in advance, so that the waiting tasks of several lanes alternate.
+const ADVANCE_US: u64 = 10;
+/// A longer poll may have been preempted, which is not its lane's fault.
+const CHARGE_US_MAX: u64 = 1_000;
+
+/// A task's place: its lane's id, and the order of arrival.
+type Ticket = (u64, u64);
+
+/// # Invariants
+/// - `lanes` has each lane with a waiting task once, under a time no later than its `next_start`.
+#[derive(Default)]
+struct Queue {
+    virtual_now: u64,
+    /// The last number that a lane or a task has drawn.
+    serial: u64,
+    lanes: BTreeMap<(u64, u64), Arc<AtomicU64>>,
+    waiting: BTreeMap<Ticket, Waker>,
+}
+
+impl Queue {
+    fn draw(&mut self) -> u64 {
+        self.serial += 1;
+        self.serial
+    }
+
+    fn first_of(&self, lane: u64) -> Option<Ticket> {
+        Some(*self.waiting.range((lane, 0)..(lane + 1, 0)).next()?.0)
+    }
+
+    fn push(&mut self, lane: &Lane, ticket: Ticket, waker: Waker) {
+        if self.first_of(lane.id).is_none() {
+            lane.next_start.fetch_max(self.virtual_now, Relaxed);
+            (self.lanes).insert((self.virtual_now, lane.id), Arc::clone(&lane.next_start));
+        }
+        self.waiting.insert(ticket, waker);
+    }
+
+    /// The oldest task of the lane that has used the least time, and that time.
+    fn pop(&mut self) -> Option<(u64, Waker)> {
+        loop {
+            let ((start, lane), next_start) = self.lanes.pop_first()?;
+            let mut waker = None;
+            if next_start.load(Relaxed) <= start {
+                waker = self.first_of(lane).and_then(|it| self.waiting.remove(&it));
+                next_start.fetch_add(ADVANCE_US, Relaxed);
+            }
+            if self.first_of(lane).is_some() {
+                self.lanes
+                    .insert((next_start.load(Relaxed), lane), next_start);
+            }
+            if let Some(waker) = waker {
+                return Some((start, waker));
+            }
+        }
+    }
+}
+
+/// Spawn [`run`](Self::run) once, and give each task a [`Paced`]. A woken task holds nothing, so
+/// one that is never polled again delays nobody.
+pub(super) struct Pacer {
+    threads: usize,
+    spent_us: AtomicU64,
+    is_congested: AtomicBool,
+    queue: Mutex<Queue>,
+    congestion: Notify,
+}
+
+impl Pacer {
+    pub(super) fn new(threads: usize) -> Arc<Self> {
+        Arc::new(Self {
+            threads,
+            spent_us: AtomicU64::new(0),
+            is_congested: AtomicBool::new(false),
+            queue: Mutex::default(),
+            congestion: Notify::new(),
+        })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().expect("no holder of this lock panics")
+    }
+
+    /// Begins a new slice in each turn of the event loop, while tasks wait.
+    pub(super) async fn run(self: Arc<Self>) {
+        loop {
+            self.congestion.notified().await;
+            while self.is_congested.load(Relaxed) {
+                tokio::task::yield_now().await;
+                self.spent_us.store(0, Relaxed);
+                // tokio runs the task first that was woken last.
+                let mut batch = self.next_batch().into_iter();
+                let first = batch.next();
+                batch.chain(first).for_each(Waker::wake);
+            }
+        }
+    }
+
+    fn next_batch(&self) -> Vec<Waker> {
+        let mut queue = self.lock();
+        let next = std::iter::from_fn(|| queue.pop());
+        let batch = Vec::from_iter(next.take(BATCH * self.threads));
+        match batch.first() {
+            Some(&(start, _)) => queue.virtual_now = queue.virtual_now.max(start),
+            None => self.is_congested.store(false, Relaxed),
+        }
+        batch.into_iter().map(|(_, waker)| waker).collect()
+    }
+
+    pub(super) fn lane(self: &Arc<Self>) -> Arc<Lane> {
+        Arc::new(Lane {
+            pacer: Arc::clone(self),
+            id: self.lock().draw(),
+            next_start: Arc::default(),
+        })
+    }
+}
+
+/// Tasks that get one share together.
+pub(super) struct Lane {
+    pacer: Arc<Pacer>,
+    id: u64,
+    /// The virtual time of its next task: it rises with the time that the lane uses.
+    next_start: Arc<AtomicU64>,
+}
+
+/// One task of a lane.
+pub(super) struct Paced {
+    lane: Arc<Lane>,
+    ticket: Option<Ticket>,
+    /// Time that no other task wanted is free.
+    has_waited: bool,
+}
+
+impl Paced {
+    pub(super) fn new(lane: Arc<Lane>) -> Self {
+        Self {
+            lane,
+            ticket: None,
+            has_waited: false,
+        }
+    }
+
+    /// Ready once the task may work. Follow it by [`timed`](Self::timed) or
+    /// [`charge`](Self::charge).
+    pub(super) fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
+        let Lane { pacer, id, .. } = &*self.lane;
+        let has_time = pacer.spent_us.load(Relaxed) < SLICE_US * pacer.threads as u64;
+        self.has_waited = self.ticket.is_some();
+        if has_time && !self.has_waited && !pacer.is_congested.load(Relaxed) {
+            return Poll::Ready(());
+        }
+        let mut queue = pacer.lock();
+        if has_time && (self.ticket).is_some_and(|it| !queue.waiting.contains_key(&it)) {
+            self.ticket = None;
+            return Poll::Ready(());
+        }
+        // A task that was woken too late for its slice keeps its place.
+        let ticket = *self.ticket.get_or_insert_with(|| (*id, queue.draw()));
+        queue.push(&self.lane, ticket, cx.waker().clone());
+        if !pacer.is_congested.swap(true, Relaxed) {
+            pacer.congestion.notify_one();
+        }
+        Poll::Pending
+    }
+
+    /// Polls `work` only in this task's turns.
+    pub(super) fn run<F: Future + Unpin>(mut self, mut work: F) -> impl Future<Output = F::Output> {
+        poll_fn(move |cx| {
+            ready!(self.poll_turn(cx));
+            self.timed(|| Pin::new(&mut work).poll(cx))
+        })
+    }
+
+    pub(super) fn timed<T>(&self, work: impl FnOnce() -> T) -> T {
+        let began = Instant::now();
+        let done = work();
+        self.charge(began.elapsed());
+        done
+    }
+
+    pub(super) fn charge(&self, time: Duration) {
+        let time_us = time.as_micros() as u64;
+        self.lane.pacer.spent_us.fetch_add(time_us, Relaxed);
+        if self.has_waited {
+            (self.lane.next_start).fetch_add(time_us.min(CHARGE_US_MAX), Relaxed);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use tokio::task::JoinSet;
+
+    use super::*;
+
+    /// Takes a whole slice, and returns how many did so before.
+    async fn work(lane: Arc<Lane>, done: Arc<AtomicU64>) -> u64 {
+        let mut paced = Paced::new(lane);
+        poll_fn(|cx| paced.poll_turn(cx)).await;
+        paced.charge(Duration::from_micros(SLICE_US));
+        done.fetch_add(1, Relaxed)
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn vital_work_and_a_quiet_lane_pass_a_flood_which_still_finishes() {
+        let flooding = tokio::spawn(async {
+            let (pacer, done) = (Pacer::new(1), Arc::<AtomicU64>::default());
+            tokio::spawn(Arc::clone(&pacer).run());
+            let lane = pacer.lane();
+            let flood = (0..200).map(|_| work(Arc::clone(&lane), Arc::clone(&done)));
+            let flood = JoinSet::from_iter(flood);
+            while done.load(Relaxed) < 10 {
+                tokio::task::yield_now().await;
+            }
+            assert!(done.load(Relaxed) < 15);
+            assert!(work(pacer.lane(), done).await < 20);
+            assert_eq!(flood.join_all().await.into_iter().max(), Some(200));
+        });
+        flooding.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn tasks_that_leave_the_queue_block_nobody() {
+        let pacer = Pacer::new(1);
+        let next = || work(pacer.lane(), Arc::default());
+        assert_eq!((0..200).filter_map(|_| next().now_or_never()).count(), 1);
+        tokio::spawn(Arc::clone(&pacer).run());
+        assert_eq!(next().await, 0);
+    }
+}

@@ -1,0 +1,109 @@
+//! A client's socket, which moves bulk data in turns with the [pacer](super::pacer)'s other work.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::{Duration, Instant};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::pacer::{Paced, Pacer};
+
+/// The bytes of one turn. A connection with only keep-alives hardly ever needs another.
+const TURN_BYTES: usize = 128 << 10;
+/// About the time to copy them.
+const TURN_TIME: Duration = Duration::from_micros(120);
+/// HTTP/2 parses all that it can read, and then starts those calls at once. This bounds how many.
+const READING_TIME_MAX: Duration = Duration::from_micros(500);
+/// A shorter read has probably emptied the socket.
+const FULL_READ_BYTES: usize = 1 << 10;
+
+struct Direction {
+    paced: Paced,
+    left: usize,
+}
+
+impl Direction {
+    fn poll_ready(&mut self, cx: &Context<'_>) -> Poll<()> {
+        if self.left == 0 {
+            ready!(self.paced.poll_turn(cx));
+            self.paced.charge(TURN_TIME);
+            self.left = TURN_BYTES;
+        }
+        Poll::Ready(())
+    }
+}
+
+/// It offers no vectored writes, for the reason of [`quorate_wire::Unvectored`].
+pub(super) struct Socket<S> {
+    stream: S,
+    reading: Direction,
+    writing: Direction,
+    /// Since when the connection has read without a break.
+    reads_since: Option<Instant>,
+    /// The socket owns its place, because a WebSocket outlives its HTTP connection.
+    _place: OwnedSemaphorePermit,
+}
+
+impl<S> Socket<S> {
+    pub(super) fn new(stream: S, pacer: &Arc<Pacer>, place: OwnedSemaphorePermit) -> Self {
+        let direction = || Direction {
+            paced: Paced::new(pacer.lane()),
+            left: TURN_BYTES,
+        };
+        Self {
+            stream,
+            reading: direction(),
+            writing: direction(),
+            reads_since: None,
+            _place: place,
+        }
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for Socket<S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let since = self.reads_since.take();
+        if since.is_some_and(|it| it.elapsed() > READING_TIME_MAX) {
+            self.reading.paced.charge(READING_TIME_MAX);
+            self.reading.left = 0;
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        ready!(self.reading.poll_ready(cx));
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
+        let read = buffer.filled().len() - before;
+        self.reading.left = self.reading.left.saturating_sub(read);
+        self.reads_since = since.or_else(|| (read >= FULL_READ_BYTES).then(Instant::now));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<S> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.writing.poll_ready(cx));
+        let bytes = &bytes[..bytes.len().min(TURN_BYTES)];
+        let written = ready!(Pin::new(&mut self.stream).poll_write(cx, bytes))?;
+        self.writing.left = self.writing.left.saturating_sub(written);
+        Poll::Ready(Ok(written))
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}
