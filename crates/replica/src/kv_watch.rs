@@ -344,17 +344,23 @@ impl<W: Clone> KvWatches<W> {
             self.leap(log.own_compacted(), woken);
         }
         let watches = &self.watches;
+        let from = self.dispatched + 1;
+        let read = Piece::read(log, from, self.limits, &self.index, |it| {
+            &watches[&it].filter
+        });
         let Piece {
             found,
             through,
             more,
-        } = Piece::read(
-            log,
-            self.dispatched + 1,
-            self.limits,
-            &self.index,
-            |watch| &watches[&watch].filter,
-        );
+        } = match read {
+            Ok(piece) => piece,
+            Err(heaviest) => {
+                heaviest
+                    .into_iter()
+                    .for_each(|key| self.fall_behind(key, from, woken));
+                return true;
+            }
+        };
         for (key, events) in found {
             self.deliver(key, events, woken);
         }

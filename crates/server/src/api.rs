@@ -31,6 +31,7 @@ mod members;
 mod node_stream;
 mod operations;
 mod overload;
+mod pinned;
 mod proofs;
 mod pulled;
 mod record;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::Router;
 use quorate_coord::kv::{AuthError, AuthStore, KvError};
 use quorate_coord::{Command, Outcome, Rejection, Reply, RequestKey};
-use quorate_replica::{Refusal, Request as Call, Response as Answer};
+use quorate_replica::{Request as Call, Response as Answer};
 use quorate_types::{LogIndex, Revision, TraceId};
 use quorate_wire::api;
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb, v3lockpb};
@@ -55,7 +55,9 @@ use crate::publish::Version;
 pub(crate) use auth::draw_token_key;
 pub(crate) use caller::{Caller, catch_up, shows_token, user_of_token};
 pub(crate) use compaction::compact_forever;
-pub(crate) use errors::{behind, not_served, of_auth as refused_by_auth, of_refusal};
+pub(crate) use errors::{
+    behind, not_served, of_auth as refused_by_auth, of_refusal, of_refused_stream,
+};
 pub(crate) use gate::Gate;
 pub use gateway::json_paths;
 pub(crate) use group_history::trim_group_history_forever;
@@ -225,8 +227,7 @@ impl Etcd {
 }
 
 /// A refusal as a whole response. Clients of the native API understand it too.
-pub(crate) fn refusal_response(refusal: Refusal, is_grpc: bool) -> axum::response::Response {
-    let status = of_refusal(refusal);
+pub(crate) fn refusal_response(status: Status, is_grpc: bool) -> axum::response::Response {
     match is_grpc {
         true => status.into_http(),
         false => gateway::error(&status),

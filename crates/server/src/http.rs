@@ -8,6 +8,7 @@ pub(crate) mod limits;
 pub(crate) mod meter;
 mod pacer;
 mod record;
+mod request_size;
 mod socket;
 
 use std::convert::Infallible;
@@ -170,6 +171,12 @@ async fn accept_forever(
                 connections_max,
                 "new clients wait, because all connections are in use; a low limit of open files lowers this number"
             );
+        }
+        // Each connection takes tens of kilobytes.
+        while connections_max - places.available_permits() >= limits::CONNECTIONS_ASSURED
+            && routes.admission.check_stream(false).is_err()
+        {
+            tokio::time::sleep(Duration::from_millis(50)).await;
         }
         let place = Arc::clone(&places)
             .acquire_owned()

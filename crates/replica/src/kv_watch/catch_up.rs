@@ -56,9 +56,24 @@ impl KvCatchUp {
         }
     }
 
+    /// Whether the piece may include a revision far beyond the limits.
+    #[must_use]
+    pub fn is_large(&self, log: &impl KvLog) -> bool {
+        let next = self.watches.values().map(|(_, it)| it.next_revision);
+        let Some(from) = next.filter(|it| *it >= log.compacted()).min() else {
+            return false;
+        };
+        let mut samples = log
+            .changes(from)
+            .step_by(self.limits.piece_changes_max)
+            .skip(1);
+        let pair = samples.next().zip(samples.next());
+        pair.is_some_and(|(first, second)| first.mod_revision() == second.mod_revision())
+    }
+
     /// Reads one piece of the newest version.
     #[must_use]
-    pub fn scan(self, log: &impl KvLog) -> KvCaught {
+    pub fn scan(mut self, log: &impl KvLog) -> KvCaught {
         let (users, own) = (log.compacted(), log.own_compacted());
         let compacted = Compacted { users, own };
         let mut index = Index::default();
@@ -77,7 +92,14 @@ impl KvCatchUp {
         };
         if from <= log.revision() {
             let filter_of = |watch| &self.watches[&watch].1;
-            let piece = Piece::read(log, from, self.limits, &index, filter_of);
+            let piece = match Piece::read(log, from, self.limits, &index, filter_of) {
+                Ok(piece) => piece,
+                // One watch alone is never too many. The others stay behind.
+                Err(heaviest) => {
+                    self.watches.retain(|key, _| *key == heaviest[0]);
+                    return self.scan(log);
+                }
+            };
             caught.through = piece.through;
             caught.found = piece.found;
         }

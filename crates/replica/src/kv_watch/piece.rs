@@ -8,6 +8,10 @@ use quorate_coord::kv::KvChange;
 use super::index::Index;
 use super::{Filter, KvEvent, KvLog, KvWatchLimits, WatchKey};
 
+/// How often the changes of one revision may match a watch, beyond once each. A revision is never
+/// split, so a large one is read for fewer watches at a time instead.
+const MATCHES_MAX: usize = 32_768;
+
 pub(super) struct Piece {
     /// The events of each watch.
     pub(super) found: BTreeMap<WatchKey, Vec<Arc<KvEvent>>>,
@@ -19,20 +23,23 @@ pub(super) struct Piece {
 
 impl Piece {
     /// Reads whole revisions, starting at `from`, until a limit is reached.
+    ///
+    /// # Errors
+    /// A revision is too large for so many watches. These got the most of it.
     pub(super) fn read<'a>(
         log: &impl KvLog,
         from: u64,
         limits: KvWatchLimits,
         index: &Index,
         filter_of: impl Fn(WatchKey) -> &'a Filter,
-    ) -> Self {
+    ) -> Result<Self, Vec<WatchKey>> {
         let newest = log.revision();
         let mut piece = Self {
             found: BTreeMap::new(),
             through: from - 1,
             more: false,
         };
-        let (mut changes, mut bytes) = (0, 0);
+        let (mut changes, mut bytes, mut matches) = (0, 0, 0);
         for change in log.changes(from) {
             let revision = change.mod_revision();
             assert!(
@@ -43,7 +50,12 @@ impl Piece {
             let full = changes >= limits.piece_changes_max || bytes >= limits.piece_bytes_max;
             if full && revision > piece.through {
                 piece.more = true;
-                return piece;
+                return Ok(piece);
+            }
+            if revision > piece.through {
+                matches = 0;
+            } else if matches > changes + MATCHES_MAX && !piece.found.is_empty() {
+                return Err(piece.heaviest());
             }
             piece.through = revision;
             changes += 1;
@@ -51,6 +63,7 @@ impl Piece {
             let (mut plain, mut with_prev) = (None, None);
             let mut shared_bytes = 0;
             index.find(change.key(), &mut |watch| {
+                matches += 1;
                 let filter = filter_of(watch);
                 if !filter.wants(change) {
                     return;
@@ -72,7 +85,13 @@ impl Piece {
             bytes += shared_bytes;
         }
         piece.through = piece.through.max(newest);
-        piece
+        Ok(piece)
+    }
+
+    fn heaviest(self) -> Vec<WatchKey> {
+        let mean = self.found.values().map(Vec::len).sum::<usize>() / self.found.len();
+        let heavy = self.found.into_iter().filter(|(_, it)| it.len() >= mean);
+        heavy.map(|(key, _)| key).collect()
     }
 }
 

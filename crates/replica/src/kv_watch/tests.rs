@@ -794,3 +794,26 @@ fn dispatching_to_one_of_100_000_watches_costs_what_one_costs() {
         assert_eq!(hub.take(stream).notices.len(), 1);
     }
 }
+
+#[test]
+fn a_large_revision_is_read_for_one_of_its_many_watches_at_a_time() {
+    let mut log = Log::new();
+    let (mut hub, stream) = hub(&log);
+    for _ in 0..20 {
+        hub.create(stream, &spec("k", "l"), log.revision);
+    }
+    let narrow = hub.open(2);
+    hub.create(narrow, &spec("k0", ""), log.revision);
+    let keys = Vec::from_iter((0..5_000).map(|it| format!("k{it}")));
+    log.write(&Vec::from_iter(keys.iter().map(|it| (it.as_str(), None))));
+    dispatch(&mut hub, &log);
+    assert_eq!((hub.stats().behind, hub.stats().queued_events), (20, 1));
+    let catch_up = hub.take(stream).catch_up.unwrap();
+    assert!(catch_up.is_large(&log));
+    let mut told = hub.settle(catch_up.scan(&log));
+    assert_eq!(told.len(), 1);
+    told.extend(drain(&mut hub, stream, &log));
+    let is_whole =
+        |it: &KvNotice| matches!(it, KvNotice::Events { events, .. } if events.len() == 5_000);
+    assert!(told.len() == 20 && told.iter().all(is_whole));
+}

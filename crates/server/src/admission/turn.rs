@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Admission, ORIGIN, Origin};
+use super::{Admission, BULK_ANSWER_BYTES, ORIGIN, Origin, Seat};
 
 const TURN: Duration = Duration::from_secs(2);
 /// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
@@ -56,6 +56,20 @@ impl Turn {
     /// The stream has caught up.
     pub(crate) fn give_up(&mut self) {
         (self.is_behind, self.asked) = (false, None);
+    }
+
+    /// Waits for a seat to read a large revision. After a refusal it pauses, and returns `None`.
+    pub(crate) async fn admit_large(&self) -> Option<Seat> {
+        let seat = ORIGIN
+            .scope(self.origin, self.admission.admit_read(&self.user))
+            .await;
+        let seat = seat
+            .ok()
+            .filter(|_| self.admission.check_answer(BULK_ANSWER_BYTES).is_ok());
+        if seat.is_none() {
+            tokio::time::sleep(IDLE_MAX).await;
+        }
+        seat
     }
 
     /// Whether the stream may scan a piece. If not, it is in line.

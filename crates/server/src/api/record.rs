@@ -89,9 +89,13 @@ impl ApiState {
         reach(self.record.readable.clone(), |written| *written >= size).await?;
         let items_max = usize::try_from(request.items_max).unwrap_or(usize::MAX);
         let (folder, from) = (self.record.folder.clone(), request.from);
-        let (items, next) = blocking(move || match request.about {
-            Some(about) => find(&folder, (from, size), items_max.max(1), &about),
-            None => read(&folder, from, items_max.max(1)),
+        let seat = self.admit_list(caller).await?;
+        let (items, next) = blocking(move || {
+            let _seat = seat;
+            match request.about {
+                Some(about) => find(&folder, (from, size), items_max.max(1), &about),
+                None => read(&folder, from, items_max.max(1)),
+            }
         })
         .await
         .map_err(internal)?;

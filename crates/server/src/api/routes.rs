@@ -11,10 +11,12 @@ use quorate_types::{Action, GroupName, Revision};
 use quorate_wire::api::{ApiError, ApiStream, Caller, Freshness, RouteUpdate, WatchRoutes};
 use tokio::sync::mpsc;
 
+use super::pinned::Pinned;
 use super::pulled::pulled;
 use super::watch::OpenStream;
 use super::{ApiState, refusal};
 use crate::access::StandingRight;
+use crate::publish::Version;
 
 /// About the most bytes in one part of an update.
 const PART_BYTES: usize = 64 * 1024;
@@ -76,9 +78,10 @@ async fn watch(
         elected.retain(|name| state.shard(name).is_some_and(|it| it.set == *set));
         known = state.revision();
         if !elected.is_empty() || is_idle {
-            send(sender, state, std::mem::take(&mut elected)).await;
+            send(sender, version, std::mem::take(&mut elected)).await?;
+        } else {
+            drop(version);
         }
-        drop(version);
         is_idle = false;
         tokio::select! {
             _ = assignments.changed() => {}
@@ -99,9 +102,16 @@ async fn watch(
 }
 
 /// Sends an update in parts, each made when the watcher is ready for it.
-async fn send(sender: &Sender, state: &State, shards: BTreeSet<GroupName>) {
-    let (revision, mut part, mut bytes) = (state.revision(), Vec::new(), 0);
-    for route in shards.into_iter().filter_map(|it| state.route(&it)) {
+async fn send(
+    sender: &Sender,
+    mut version: Arc<Version>,
+    shards: BTreeSet<GroupName>,
+) -> Result<(), ApiError> {
+    let (revision, mut part, mut bytes) = (version.state.revision(), Vec::new(), 0);
+    for shard in shards {
+        let Some(route) = version.state.route(&shard) else {
+            continue;
+        };
         let replicas = route.replicas.iter();
         let sizes = replicas.map(|(node, at)| node.as_str().len() + at.concat().len() + 16);
         // The leader is listed twice.
@@ -109,11 +119,14 @@ async fn send(sender: &Sender, state: &State, shards: BTreeSet<GroupName>) {
         part.push(route);
         if bytes >= PART_BYTES {
             let full = RouteUpdate::new(revision, std::mem::take(&mut part), false);
+            let pinned = Pinned::new(version);
             let _ = sender.send(Ok(full)).await;
-            bytes = 0;
+            (version, bytes) = (pinned.resume()?, 0);
         }
     }
+    drop(version);
     let _ = sender
         .send(Ok(RouteUpdate::new(revision, part, true)))
         .await;
+    Ok(())
 }

@@ -8,11 +8,13 @@ use quorate_types::{Action, LogIndex, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, WatchGroups, WatchItem};
 use tokio::sync::mpsc;
 
+use super::pinned::Pinned;
 use super::pulled::pulled;
 use super::{ApiState, REACH_TIMEOUT, convert};
 use crate::access::StandingRight;
 use crate::contact::NO_LEADER_TIME;
 use crate::metrics::Metrics;
+use crate::publish::Version;
 
 /// Maximum number of groups in one piece of a snapshot. Configurations may be large, and pieces
 /// must stay well below the largest message.
@@ -23,9 +25,6 @@ const CHUNK_BYTES: usize = 64 * 1024;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 type Sender = mpsc::Sender<Result<WatchItem, ApiError>>;
-
-/// The watcher is gone.
-struct Gone;
 
 /// Starts a watch once this server has reached the requested revision.
 pub(super) async fn start(
@@ -49,10 +48,11 @@ pub(super) async fn start(
     right.check(&api.publisher.version().state)?;
     Ok(pulled(|sender| async move {
         let _open = OpenStream::new(&api.metrics);
-        tokio::select! {
-            Err(Gone) = watch(&api, &request.prefix, &mut right, &sender) => {}
-            error = api.contact.lost() => drop(sender.send(Err(error)).await),
-        }
+        let error = tokio::select! {
+            Err(error) = watch(&api, &request.prefix, &mut right, &sender) => error,
+            error = api.contact.lost() => error,
+        };
+        drop(sender.send(Err(error)).await);
     }))
 }
 
@@ -72,24 +72,9 @@ impl Drop for OpenStream<'_> {
     }
 }
 
-async fn send(sender: &Sender, item: WatchItem) -> Result<(), Gone> {
-    sender.send(Ok(item)).await.map_err(|_| Gone)
-}
-
-/// Ends the watch if its caller lost the right to it.
-async fn check(
-    right: &mut StandingRight,
-    state: &quorate_coord::State,
-    sender: &Sender,
-) -> Result<(), Gone> {
-    match right.check(state) {
-        Ok(()) => Ok(()),
-        Err(denied) => {
-            // The watcher may be gone: the watch ends either way.
-            let _ = sender.send(Err(denied)).await;
-            Err(Gone)
-        }
-    }
+async fn send(sender: &Sender, item: WatchItem) {
+    // This future is dropped together with the receiver.
+    let _ = sender.send(Ok(item)).await;
 }
 
 async fn watch(
@@ -97,12 +82,11 @@ async fn watch(
     prefix: &str,
     right: &mut StandingRight,
     sender: &Sender,
-) -> Result<std::convert::Infallible, Gone> {
+) -> Result<std::convert::Infallible, ApiError> {
     loop {
         let (version, mut place) = api.publisher.subscribe();
-        check(right, &version.state, sender).await?;
-        let mut delivered = snapshot(&version.state, prefix, sender).await?;
-        drop(version);
+        right.check(&version.state)?;
+        let mut delivered = snapshot(version, prefix, sender).await?;
         let mut told = delivered;
         let mut progress = tokio::time::interval(PROGRESS_INTERVAL);
         progress.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -115,14 +99,14 @@ async fn watch(
                         delivered = newest.state.revision();
                     }
                     if told < delivered {
-                        send(sender, WatchItem::Progress { revision: delivered }).await?;
+                        send(sender, WatchItem::Progress { revision: delivered }).await;
                         told = delivered;
                     }
                     continue;
                 }
             };
             let Some(batch) = next else { break };
-            check(right, &api.publisher.version().state, sender).await?;
+            right.check(&api.publisher.version().state)?;
             for delta in batch.deltas() {
                 if delta.group.name.as_str().starts_with(prefix) {
                     let item = WatchItem::Delta {
@@ -130,7 +114,7 @@ async fn watch(
                         group: delta.group.clone(),
                         deleted: delta.deleted,
                     };
-                    send(sender, item).await?;
+                    send(sender, item).await;
                 }
             }
             delivered = delivered.max(batch.revision());
@@ -138,33 +122,33 @@ async fn watch(
         api.metrics.watch_resyncs.increment(1);
         let reason =
             "the watcher fell too far behind, or this server installed a snapshot".to_owned();
-        send(sender, WatchItem::Resync { reason }).await?;
+        send(sender, WatchItem::Resync { reason }).await;
     }
 }
 
 async fn snapshot(
-    state: &quorate_coord::State,
+    mut version: Arc<Version>,
     prefix: &str,
     sender: &Sender,
-) -> Result<Revision, Gone> {
-    let mut chunk = Vec::new();
-    let mut bytes = 0;
-    for group in state.groups_with_prefix(prefix) {
-        bytes += group
-            .tenure
-            .as_ref()
-            .map_or(0, |tenure| tenure.configuration.size_bytes())
-            + 128;
-        chunk.push(convert::group_state(group));
-        if chunk.len() == CHUNK_GROUPS || bytes >= CHUNK_BYTES {
-            send(sender, WatchItem::SnapshotChunk(std::mem::take(&mut chunk))).await?;
-            bytes = 0;
+) -> Result<Revision, ApiError> {
+    let (revision, mut after) = (version.state.revision(), None);
+    loop {
+        let (mut chunk, mut bytes) = (Vec::new(), 0);
+        for group in version.state.groups_after(prefix, after.as_ref()) {
+            let tenure = group.tenure.as_ref();
+            bytes += tenure.map_or(0, |it| it.configuration.size_bytes()) + 128;
+            chunk.push(convert::group_state(group));
+            if chunk.len() == CHUNK_GROUPS || bytes >= CHUNK_BYTES {
+                break;
+            }
         }
+        let Some(last) = chunk.last() else { break };
+        after = Some(last.name.clone());
+        let pinned = Pinned::new(version);
+        send(sender, WatchItem::SnapshotChunk(chunk)).await;
+        version = pinned.resume()?;
     }
-    if !chunk.is_empty() {
-        send(sender, WatchItem::SnapshotChunk(chunk)).await?;
-    }
-    let revision = state.revision();
-    send(sender, WatchItem::SnapshotEnd { revision }).await?;
+    drop(version);
+    send(sender, WatchItem::SnapshotEnd { revision }).await;
     Ok(revision)
 }

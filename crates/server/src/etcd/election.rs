@@ -29,6 +29,7 @@ impl Election for Etcd {
     ) -> Result<Response<election::CampaignResponse>, Status> {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
+        self.check_quota(&caller, request.value.len()).await?;
         let stand = Stand {
             name: &request.name,
             lease: request.lease,
@@ -54,6 +55,7 @@ impl Election for Etcd {
         let caller = self.caller(&request)?;
         let election::ProclaimRequest { leader, value } = request.into_inner();
         let leader = named(leader)?;
+        self.check_quota(&caller, value.len()).await?;
         let key = Blob::from(&*leader.key);
         let op = KvOp::Txn(Txn {
             compare: vec![created_at(&key, leader.rev)],

@@ -57,6 +57,12 @@ pub(crate) fn of_refusal(refusal: Refusal) -> Status {
     }
 }
 
+/// etcd's clients resume a watch after `UNAVAILABLE`, but close it for good after the usual code.
+pub(crate) fn of_refused_stream(refusal: Refusal) -> Status {
+    let usual = of_refusal(refusal);
+    Status::with_metadata(Code::Unavailable, usual.message(), usual.metadata().clone())
+}
+
 /// The outcome is unknown: the command may have been applied, or may yet be.
 pub(crate) fn timed_out() -> Status {
     Status::unavailable("etcdserver: request timed out")

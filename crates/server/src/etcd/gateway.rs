@@ -18,7 +18,7 @@ use futures_util::{Stream, StreamExt};
 use prost::Message;
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use quorate_types::Principal;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, MetadataMap};
@@ -114,9 +114,10 @@ const AUTH: &str = "etcdserverpb.Auth";
 const ELECTION: &str = "v3electionpb.Election";
 const LOCK: &str = "v3lockpb.Lock";
 
-/// Larger answers are converted to JSON on a blocking thread. Smaller ones include any single value
-/// of a watch, of which there may be thousands at once.
-const LARGE_BYTES: usize = 4 << 20;
+/// Larger answers are converted to JSON on a blocking thread.
+const LARGE_BYTES: usize = 256 * 1024;
+/// Thousands of watches may have such an answer at once.
+static CONVERSIONS: Semaphore = Semaphore::const_new(2);
 /// Messages of a caller's stream that may wait for the service.
 const QUEUE_MESSAGES: usize = 16;
 
@@ -328,8 +329,12 @@ async fn transcode(
 ) -> Result<String, Status> {
     let transcoded = if large.is_some() || message.len() > LARGE_BYTES {
         let method = Arc::clone(method);
+        let turn = match large {
+            Some(_) => None,
+            None => CONVERSIONS.acquire().await.ok(),
+        };
         tokio::task::spawn_blocking(move || {
-            let _large = large;
+            let _held = (large, turn);
             json::transcode(message, &method.output)
         })
         .await

@@ -230,10 +230,9 @@ impl Etcd {
             }
         };
         let line = async {
-            let mut version = self.reached(place.entered).await;
-            if self.await_old_holders().await {
-                version = self.api.publisher.version();
-            }
+            self.reached(place.entered).await;
+            self.await_old_holders().await;
+            let mut version = self.api.publisher.version();
             loop {
                 match place.standing(version.state.kv()) {
                     // Published versions are committed, so the key is really gone.
@@ -260,6 +259,8 @@ impl Etcd {
                         let wait = self.waiting.for_deletion(keys);
                         version = self.api.publisher.version();
                         if place.standing(version.state.kv()) == Standing::Behind(before) {
+                            // It would keep all that is compacted during the wait.
+                            drop(version);
                             wait.woken().await;
                             version = self.api.publisher.version();
                         }
@@ -301,13 +302,12 @@ impl Etcd {
     }
 
     /// Waits for a version that has a key-value revision.
-    async fn reached(&self, revision: u64) -> Arc<Version> {
+    async fn reached(&self, revision: u64) {
         let mut changes = self.api.publisher.changes();
         loop {
             changes.borrow_and_update();
-            let version = self.api.publisher.version();
-            if version.state.kv().revision() >= revision {
-                return version;
+            if self.revision_now() >= revision {
+                return;
             }
             changes
                 .changed()

@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use quorate_coord::kv::{Blob, KeyValue, KvChange, KvError, KvStore};
+use quorate_coord::kv::{Blob, KeyValue, KvChange, KvError, KvStore, Range};
 use quorate_wire::etcd::v3electionpb as election;
 use tonic::Status;
 
 use super::line::below;
-use super::waiting::{Changes, Follow};
+use super::waiting::Follow;
 use super::{Etcd, convert, errors};
+
+/// The candidates that each observer remembers. Thousands may observe, and as many stand.
+const CANDIDATES_MAX: usize = 32;
 
 pub(super) struct Observer {
     etcd: Etcd,
@@ -38,7 +41,11 @@ impl Observer {
             }
             match &mut self.follow {
                 Some(follow) => match follow.next().await {
-                    Some(changes) => self.leaders.take(changes),
+                    Some(changes) => {
+                        let version = self.etcd.api.publisher.version();
+                        let taken = self.leaders.take(changes.iter(), version.state.kv());
+                        taken.map_err(|error| errors::of_kv(&error))?;
+                    }
                     None => self.follow = None,
                 },
                 None => {
@@ -58,11 +65,13 @@ impl Observer {
 /// The leaders of a name, worked out from the changes below its prefix.
 ///
 /// # Invariants
-/// - `candidates` holds what was below the prefix after revision `next - 1`.
+/// - `candidates` holds the first of the keys below the prefix after revision `next - 1`: all of
+///   them, unless `has_more`.
 struct Leaders {
     prefix: Blob,
     /// By creation, then key, since one transaction may create several.
     candidates: BTreeMap<(u64, Blob), KeyValue>,
+    has_more: bool,
     next: u64,
     told: Option<(Blob, u64)>,
     /// Leaders that are not reported yet, each with a revision at which it led.
@@ -71,57 +80,76 @@ struct Leaders {
 
 impl Leaders {
     fn new(prefix: Blob, store: &KvStore) -> Self {
-        let found = store.range(&below(&prefix));
-        let found = found.expect("the newest revision is there");
-        let by_creation = |kv: KeyValue| ((kv.create_revision, kv.key.clone()), kv);
         let mut leaders = Self {
             prefix,
-            candidates: found.kvs.into_iter().map(by_creation).collect(),
+            candidates: BTreeMap::new(),
+            has_more: true,
             next: store.revision() + 1,
             told: None,
             tell: VecDeque::new(),
         };
-        leaders.settle(store.revision());
+        let settled = leaders.settle(store.revision(), store);
+        settled.expect("the newest revision is there");
         leaders
     }
 
     /// Queues the leader after a revision if it changed.
-    fn settle(&mut self, revision: u64) {
+    fn settle(&mut self, revision: u64, store: &KvStore) -> Result<(), KvError> {
+        if self.candidates.is_empty() && self.has_more {
+            let past = Some(revision).filter(|it| *it < store.revision());
+            let found = store.range(&Range {
+                revision: past.map_or(0, convert::signed),
+                limit: CANDIDATES_MAX as i64,
+                ..below(&self.prefix)
+            })?;
+            let by_creation = |kv: KeyValue| ((kv.create_revision, kv.key.clone()), kv);
+            self.candidates = found.kvs.into_iter().map(by_creation).collect();
+            self.has_more = found.more;
+        }
         let Some(leader) = self.candidates.values().next() else {
-            return;
+            return Ok(());
         };
         let is = (leader.key.clone(), leader.mod_revision);
         if self.told.as_ref() != Some(&is) {
             self.tell.push_back((revision, leader.clone()));
             self.told = Some(is);
         }
+        Ok(())
     }
 
     /// Processes changes: whole revisions, in order.
-    fn take(&mut self, changes: Changes) {
-        let mut changes = changes
-            .into_iter()
-            .filter(|change| change.mod_revision() >= self.next)
-            .collect::<Vec<_>>()
-            .into_iter()
-            .peekable();
+    fn take<'a>(
+        &mut self,
+        changes: impl Iterator<Item = &'a KvChange>,
+        store: &KvStore,
+    ) -> Result<(), KvError> {
+        let next = self.next;
+        let mut changes = changes.filter(|it| it.mod_revision() >= next).peekable();
         while let Some(change) = changes.next() {
             let revision = change.mod_revision();
             match change {
                 KvChange::Put(kv) => {
                     let place = (kv.create_revision, kv.key.clone());
-                    self.candidates.insert(place, kv);
+                    let last = self.candidates.keys().next_back();
+                    if !self.has_more || Some(&place) <= last {
+                        self.candidates.insert(place, kv.clone());
+                    }
+                    if self.candidates.len() > CANDIDATES_MAX {
+                        self.candidates.pop_last();
+                        self.has_more = true;
+                    }
                 }
-                KvChange::Delete { key, .. } => self.candidates.retain(|_, kv| kv.key != key),
+                KvChange::Delete { key, .. } => self.candidates.retain(|_, kv| kv.key != *key),
             }
             if changes
                 .peek()
                 .is_none_or(|next| next.mod_revision() != revision)
             {
-                self.settle(revision);
+                self.settle(revision, store)?;
                 self.next = revision + 1;
             }
         }
+        Ok(())
     }
 
     /// Processes the changes that a version has since the last ones.
@@ -134,10 +162,9 @@ impl Leaders {
             let asked = self.next;
             return Err(KvError::Compacted { asked, compacted });
         }
-        let missed = store.changes(self.next);
-        let missed = missed.filter(|change| change.key().starts_with(&self.prefix));
-        let missed: Changes = missed.cloned().collect();
-        self.take(missed);
+        let (missed, prefix) = (store.changes(self.next), self.prefix.clone());
+        let missed = missed.filter(|change| change.key().starts_with(&prefix));
+        self.take(missed, store)?;
         self.next = self.next.max(store.revision() + 1);
         Ok(())
     }
@@ -197,16 +224,36 @@ mod tests {
     }
 
     #[test]
+    fn each_leader_of_a_long_line_is_told_though_few_are_remembered() {
+        let mut space = Space::default();
+        let mut leaders = following(&space);
+        for number in 0..100 {
+            space.put(&format!("e/{number}"), &number.to_string());
+        }
+        catch_up(&mut leaders, &space).unwrap();
+        assert_eq!(told(&mut leaders), ["0@2"]);
+        assert_eq!(leaders.candidates.len(), CANDIDATES_MAX);
+        for number in 0..100 {
+            space.delete(&format!("e/{number}"));
+        }
+        catch_up(&mut leaders, &space).unwrap();
+        let expected = Vec::from_iter((1..100).map(|it| format!("{it}@{}", 101 + it)));
+        assert_eq!(told(&mut leaders), expected);
+    }
+
+    #[test]
     fn what_comes_twice_counts_once() {
         let mut space = Space::default();
         space.put("e/a", "a1");
         let mut leaders = following(&space);
         space.delete("e/a");
         space.put("e/b", "b1");
-        let changes: Changes = space.version().state.kv().changes(2).cloned().collect();
+        let changes: Vec<_> = space.version().state.kv().changes(2).cloned().collect();
         catch_up(&mut leaders, &space).unwrap();
         // A follower's first batch may repeat changes of the version.
-        leaders.take(changes);
+        leaders
+            .take(changes.iter(), space.version().state.kv())
+            .unwrap();
         assert_eq!(told(&mut leaders), ["a1@2", "b1@4"]);
         space.delete("e/b");
         catch_up(&mut leaders, &space).unwrap();

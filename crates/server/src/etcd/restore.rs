@@ -21,14 +21,13 @@ impl Etcd {
         state.granting_from().ms_since(state.cluster_time())
     }
 
-    /// Returns once locks may be granted, and says whether it had to wait.
-    pub(super) async fn await_old_holders(&self) -> bool {
+    /// Returns once locks may be granted.
+    pub(super) async fn await_old_holders(&self) {
         let left_ms = self.restore_wait_ms();
         if left_ms > 0 {
             let first = || Instant::now() + Duration::from_millis(left_ms);
             sleep_until(*self.restore_wait.0.get_or_init(first)).await;
         }
-        left_ms > 0
     }
 }
 

@@ -39,8 +39,8 @@ struct Table {
     prefixes: HashMap<Blob, Vec<(u64, mpsc::Sender<Changes>)>>,
 }
 
-/// Changes below one prefix, in order and in whole revisions.
-pub(crate) type Changes = Vec<KvChange>;
+/// Changes below one prefix, in order and in whole revisions. All followers share them.
+pub(crate) type Changes = Arc<[KvChange]>;
 
 impl Waiting {
     pub(crate) fn new(publisher: Arc<Publisher>) -> Arc<Self> {
@@ -144,7 +144,7 @@ impl Table {
             self.prefixes.clear();
             return;
         }
-        let mut batches: HashMap<&[u8], Changes> = HashMap::new();
+        let mut batches: HashMap<&[u8], Vec<KvChange>> = HashMap::new();
         for change in store.changes(from) {
             if let KvChange::Delete { key, .. } = change
                 && let Some(list) = self.keys.get(key)
@@ -163,12 +163,12 @@ impl Table {
         }
         let batches: Vec<(Blob, Changes)> = batches
             .into_iter()
-            .map(|(prefix, batch)| (Blob::from(prefix), batch))
+            .map(|(prefix, batch)| (Blob::from(prefix), batch.into()))
             .collect();
         for (prefix, batch) in batches {
             let list = self.prefixes.get_mut(&prefix).expect("it was found there");
             // Drop followers that lag too far.
-            list.retain(|(_, sender)| sender.try_send(batch.clone()).is_ok());
+            list.retain(|(_, sender)| sender.try_send(Arc::clone(&batch)).is_ok());
             if list.is_empty() {
                 self.prefixes.remove(&prefix);
             }

@@ -109,6 +109,9 @@ impl Etcd {
             };
             match union {
                 Some(pb::watch_request::RequestUnion::CreateRequest(create)) => {
+                    if let Err(refusal) = self.api.calls.admission.check_stream(false) {
+                        return errors::of_refused_stream(refusal);
+                    }
                     let spec = spec(&create);
                     match self.may_watch(context, &spec.range) {
                         // No revision is negative; etcd answers this without checking the caller's
@@ -133,7 +136,6 @@ impl Etcd {
 
     fn may_watch(&self, context: &Request<()>, range: &KeyRange) -> Result<(), Status> {
         let caller = self.caller(context)?;
-        (self.api.calls.admission.check_stream(false)).map_err(errors::of_refusal)?;
         let version = self.api.publisher.version();
         caller.check(version.state.auth(), |auth, user| {
             auth.check_range(user, range)
@@ -243,7 +245,6 @@ fn in_words(status: &Status) -> String {
         Code::Unauthenticated => "Unauthenticated",
         Code::InvalidArgument => "InvalidArgument",
         Code::FailedPrecondition => "FailedPrecondition",
-        Code::ResourceExhausted => "ResourceExhausted",
         Code::Unavailable => "Unavailable",
         _ => "Unknown",
     };

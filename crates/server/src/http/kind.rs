@@ -26,6 +26,8 @@ pub(super) enum Kind {
     Read,
     /// A read with many answers, which may be ended between two of them.
     Stream,
+    /// Like [`Other`](Self::Other), but waits for a later call, which must still find room.
+    Waiter,
     /// Refused only before its request is complete.
     Other,
 }
@@ -47,6 +49,7 @@ impl Kind {
             ("/quorate.v1.Quorate", name) if READS.iter().any(|it| name.starts_with(it)) => {
                 Self::Read
             }
+            (_, "Lock" | "Campaign") if path.starts_with("/v3") => Self::Waiter,
             ("/v3electionpb.Election", "Leader") => Self::Read,
             _ if path.starts_with("/leader/") || path.starts_with("/record/") => Self::Read,
             _ => Self::Other,
@@ -76,7 +79,7 @@ mod tests {
     #[test]
     fn a_call_of_the_gateway_is_vital_or_a_stream_if_its_grpc_call_is() {
         for (json, grpc) in crate::etcd::json_paths() {
-            if Kind::of(&grpc) != Kind::Read {
+            if !matches!(Kind::of(&grpc), Kind::Read | Kind::Waiter) {
                 assert_eq!(Kind::of(&json), Kind::of(&grpc), "{json}");
             }
         }

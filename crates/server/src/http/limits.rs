@@ -9,6 +9,8 @@ use hyper_util::server::conn::auto;
 use rustix::process::{Resource, getrlimit};
 
 const CONNECTIONS_MAX: u64 = 16_384;
+/// Connections that are accepted even if memory is nearly used up.
+pub(super) const CONNECTIONS_ASSURED: usize = 256;
 /// Connections on the separate port for probes.
 pub(crate) const PROBE_CONNECTIONS_MAX: usize = 32;
 /// File descriptors that clients cannot take: for the log, snapshots, peers and probes.
@@ -24,8 +26,10 @@ const CANCELLED_MAX: usize = 16_384;
 /// Frames for calls that are over, in a connection's whole life. Each early refusal can cause one.
 const LATE_FRAMES_MAX: usize = 1 << 24;
 /// `h2` lets unread frames under 256 bytes take half of this in overhead. So it must be far above a
-/// stream's window of 1 MiB, which etcd's Go client fills with keep-alives of 15 bytes.
+/// stream's window, which etcd's Go client fills with keep-alives of 15 bytes.
 const CONNECTION_WINDOW_BYTES: u32 = 64 * 1024 * 1024;
+/// What a client can send of a request before it learns of a refusal.
+const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
 
 /// How many clients fit beside the files that the server needs itself.
 pub(crate) fn connections_max() -> usize {
@@ -49,6 +53,7 @@ pub(super) fn builder() -> auto::Builder<TokioExecutor> {
         .max_pending_accept_reset_streams(CANCELLED_MAX)
         .max_local_error_reset_streams(LATE_FRAMES_MAX)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .keep_alive_interval(Duration::from_secs(10))
         .keep_alive_timeout(Duration::from_secs(10));
     builder

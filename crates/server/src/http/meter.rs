@@ -2,7 +2,7 @@
 //! (docs/operating/overload.md#at-the-port). A handler cannot forget this, and it begins before the
 //! request has arrived.
 
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, ready};
@@ -18,6 +18,7 @@ use tokio::time::Sleep;
 
 use super::kind::Kind;
 use super::pacer::{Lane, Paced};
+use super::request_size::RequestSize;
 use crate::admission::{Admission, COUNTED_BYTES, Counted, Intake};
 use crate::{access, etcd};
 
@@ -39,6 +40,7 @@ pub(crate) struct Meter {
     admission: Arc<Admission>,
     lane: Arc<Lane>,
     request_bytes: Arc<AtomicUsize>,
+    waiter_bytes: Arc<AtomicUsize>,
 }
 
 impl Meter {
@@ -47,6 +49,7 @@ impl Meter {
             admission,
             lane,
             request_bytes: Arc::default(),
+            waiter_bytes: Arc::default(),
         })
     }
 
@@ -55,7 +58,7 @@ impl Meter {
     }
 
     /// Passes a call to `handler`, unless it is refused.
-    pub(super) async fn serve<F: Future<Output = Response<Body>>>(
+    pub(super) async fn serve<F: Future<Output = Response<Body>> + Send + 'static>(
         self: Arc<Self>,
         mut request: Request<Incoming>,
         handler: impl FnOnce(Request<Body>) -> F,
@@ -65,9 +68,13 @@ impl Meter {
             return handler(request.map(Body::new)).await;
         }
         let is_grpc = access::is_grpc(request.headers());
+        let refuse = |refusal| match kind {
+            Kind::Stream => etcd::refusal_response(etcd::of_refused_stream(refusal), is_grpc),
+            _ => etcd::refusal_response(etcd::of_refusal(refusal), is_grpc),
+        };
         let intake = match self.begin(kind) {
             Ok(intake) => Arc::new(Mutex::new(Ok(intake))),
-            Err(refusal) => return etcd::refusal_response(refusal, is_grpc),
+            Err(refusal) => return refuse(refusal),
         };
         let request = if kind == Kind::Stream {
             // For a WebSocket, whose answers do not pass here.
@@ -77,13 +84,13 @@ impl Meter {
             request.map(|body| Body::new(Upload::new(body, Arc::clone(&intake), is_grpc)))
         };
         let paced = Paced::new(Arc::clone(&self.lane));
-        let (mut head, body) = paced.run(pin!(handler(request))).await.into_parts();
+        let (mut head, body) = paced.run(handler(request)).await.into_parts();
         // They may hold a seat, which must not wait for the client.
         head.extensions.clear();
         let checked = lock(&intake).as_ref().map(drop).map_err(Refusal::clone);
         match checked.and_then(|()| self.check_answer(kind, body.size_hint().lower() as usize)) {
             Ok(()) => Response::from_parts(head, self.download(body, kind, is_grpc)),
-            Err(refusal) => etcd::refusal_response(refusal, is_grpc),
+            Err(refusal) => refuse(refusal),
         }
     }
 
@@ -91,7 +98,11 @@ impl Meter {
         if kind == Kind::Stream {
             self.admission.check_stream(self.has_many_calls())?;
         }
-        let mut intake = Intake::new(&self.admission, &self.request_bytes);
+        let account = match kind {
+            Kind::Waiter => &self.waiter_bytes,
+            _ => &self.request_bytes,
+        };
+        let mut intake = Intake::new(&self.admission, account);
         intake.grow_to(CALL_BYTES).map(|()| intake)
     }
 
@@ -104,7 +115,7 @@ impl Meter {
                 let is_heavy = self.has_many_calls() || bytes >= LARGE_PIECE_BYTES;
                 admission.check_stream(is_heavy && admission.has_backlog())
             }
-            Kind::Vital | Kind::Other => Ok(()),
+            Kind::Vital | Kind::Waiter | Kind::Other => Ok(()),
         }
     }
 
@@ -137,8 +148,7 @@ fn lock(intake: &SharedIntake) -> MutexGuard<'_, Result<Intake, Refusal>> {
 struct Upload {
     body: Incoming,
     intake: SharedIntake,
-    is_grpc: bool,
-    received: usize,
+    size: RequestSize,
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
@@ -147,26 +157,17 @@ impl Upload {
         Self {
             body,
             intake,
-            is_grpc,
-            received: 0,
+            size: RequestSize::new(is_grpc),
             deadline: None,
         }
     }
 
     fn count(&mut self, data: &[u8]) -> Result<(), axum::Error> {
-        let announced = match *data {
-            [_, a, b, c, d, ..] if self.is_grpc && self.received == 0 => {
-                5 + u32::from_be_bytes([a, b, c, d]) as usize
-            }
-            _ => {
-                (self.received + data.len()).saturating_add(self.body.size_hint().lower() as usize)
-            }
-        };
-        self.received += data.len();
+        let announced = self.size.note(data, self.body.size_hint().lower() as usize);
         if announced < COUNTED_BYTES / COPIES {
             return Ok(());
         }
-        if announced > self.received && self.deadline.is_none() {
+        if !self.body.is_end_stream() && self.deadline.is_none() {
             self.deadline = Some(Box::pin(tokio::time::sleep(UPLOAD_TIMEOUT)));
         }
         // The handler refuses a larger request, with a better error.
@@ -230,13 +231,21 @@ impl AsRef<[u8]> for Piece {
 impl Download {
     /// A stream is reset instead, since it may be in the middle of a message. Clients then resume.
     fn refuse(&mut self, refusal: Refusal) -> Result<Frame<Bytes>, axum::Error> {
-        self.body = Body::empty();
+        self.paced.discard(std::mem::take(&mut self.body));
         if !self.is_grpc || self.kind == Kind::Stream {
             return Err(axum::Error::new(refusal.to_string()));
         }
         let mut trailers = HeaderMap::new();
         (etcd::of_refusal(refusal).add_header(&mut trailers)).map_err(axum::Error::new)?;
         Ok(Frame::trailers(trailers))
+    }
+}
+
+impl Drop for Download {
+    fn drop(&mut self) {
+        if self.kind == Kind::Stream {
+            self.paced.discard(std::mem::take(&mut self.body));
+        }
     }
 }
 

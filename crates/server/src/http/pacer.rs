@@ -101,13 +101,27 @@ impl Pacer {
         self.queue.lock().expect("no holder of this lock panics")
     }
 
+    fn slice_us(&self) -> u64 {
+        SLICE_US * self.threads as u64
+    }
+
+    fn has_time(&self) -> bool {
+        self.spent_us.load(Relaxed) < self.slice_us()
+    }
+
     /// Begins a new slice in each turn of the event loop, while tasks wait.
     pub(super) async fn run(self: Arc<Self>) {
         loop {
             self.congestion.notified().await;
             while self.is_congested.load(Relaxed) {
                 tokio::task::yield_now().await;
-                self.spent_us.store(0, Relaxed);
+                // A long poll uses up several slices, since a keep-alive needs several turns.
+                let spent_us = self.spent_us.load(Relaxed);
+                self.spent_us
+                    .fetch_sub(spent_us.min(self.slice_us()), Relaxed);
+                if !self.has_time() {
+                    continue;
+                }
                 // tokio runs the task first that was woken last.
                 let mut batch = self.next_batch().into_iter();
                 let first = batch.next();
@@ -165,7 +179,7 @@ impl Paced {
     /// [`charge`](Self::charge).
     pub(super) fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
         let Lane { pacer, id, .. } = &*self.lane;
-        let has_time = pacer.spent_us.load(Relaxed) < SLICE_US * pacer.threads as u64;
+        let has_time = pacer.has_time();
         self.has_waited = self.ticket.is_some();
         if has_time && !self.has_waited && !pacer.is_congested.load(Relaxed) {
             return Poll::Ready(());
@@ -185,11 +199,25 @@ impl Paced {
     }
 
     /// Polls `work` only in this task's turns.
-    pub(super) fn run<F: Future + Unpin>(mut self, mut work: F) -> impl Future<Output = F::Output> {
-        poll_fn(move |cx| {
-            ready!(self.poll_turn(cx));
-            self.timed(|| Pin::new(&mut work).poll(cx))
-        })
+    pub(super) fn run<F: Future + Send + 'static>(self, work: F) -> Running<F> {
+        Running {
+            paced: self,
+            work: Some(Box::pin(work)),
+        }
+    }
+
+    /// Drops a cancelled call's state in a turn, since thousands may be cancelled at once.
+    pub(super) fn discard(&self, state: impl Send + 'static) {
+        if self.lane.pacer.has_time() {
+            return self.timed(|| drop(state));
+        }
+        let mut paced = Self::new(Arc::clone(&self.lane));
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn(async move {
+                poll_fn(|cx| paced.poll_turn(cx)).await;
+                paced.timed(|| drop(state));
+            });
+        }
     }
 
     pub(super) fn timed<T>(&self, work: impl FnOnce() -> T) -> T {
@@ -204,6 +232,33 @@ impl Paced {
         self.lane.pacer.spent_us.fetch_add(time_us, Relaxed);
         if self.has_waited {
             (self.lane.next_start).fetch_add(time_us.min(CHARGE_US_MAX), Relaxed);
+        }
+    }
+}
+
+/// The future of [`Paced::run`].
+pub(super) struct Running<F: Send + 'static> {
+    paced: Paced,
+    work: Option<Pin<Box<F>>>,
+}
+
+impl<F: Future + Send> Future for Running<F> {
+    type Output = F::Output;
+
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
+        let Self { paced, work } = self.get_mut();
+        ready!(paced.poll_turn(cx));
+        let pending = work.as_mut().expect("a finished future is not polled");
+        let output = ready!(paced.timed(|| pending.as_mut().poll(cx)));
+        *work = None;
+        Poll::Ready(output)
+    }
+}
+
+impl<F: Send> Drop for Running<F> {
+    fn drop(&mut self) {
+        if let Some(work) = self.work.take() {
+            self.paced.discard(work);
         }
     }
 }

@@ -14,11 +14,13 @@ use super::pacer::{Paced, Pacer};
 /// The bytes of one turn. A connection with only keep-alives hardly ever needs another.
 const TURN_BYTES: usize = 128 << 10;
 /// About the time to copy them.
-const TURN_TIME: Duration = Duration::from_micros(120);
+const TURN_TIME: Duration = Duration::from_micros(250);
 /// HTTP/2 parses all that it can read, and then starts those calls at once. This bounds how many.
 const READING_TIME_MAX: Duration = Duration::from_micros(500);
 /// A shorter read has probably emptied the socket.
 const FULL_READ_BYTES: usize = 1 << 10;
+/// What a new connection may move before its first turn. Hundreds may open at once.
+const FIRST_BYTES: usize = 16 << 10;
 
 struct Direction {
     paced: Paced,
@@ -51,7 +53,7 @@ impl<S> Socket<S> {
     pub(super) fn new(stream: S, pacer: &Arc<Pacer>, place: OwnedSemaphorePermit) -> Self {
         let direction = || Direction {
             paced: Paced::new(pacer.lane()),
-            left: TURN_BYTES,
+            left: FIRST_BYTES,
         };
         Self {
             stream,

@@ -181,6 +181,11 @@ impl KvStream {
         self.with(|watches, _| watches.tick_progress(self.id));
     }
 
+    fn catch_up(&self, catch_up: KvCatchUp) -> Vec<KvNotice> {
+        let caught = catch_up.scan(self.hub.publisher.version().state.kv());
+        self.hub.lock().settle(caught)
+    }
+
     /// Waits until the other end has taken enough answers.
     pub(crate) async fn room(&self) {
         while !self.hub.lock().has_room(self.id) {
@@ -204,13 +209,34 @@ pub(crate) struct KvReader {
 }
 
 impl KvReader {
+    /// Reads a large revision as a range read: admitted, and on a blocking thread.
+    async fn catch_up_aside(&self, catch_up: KvCatchUp) -> Vec<KvNotice> {
+        let Some(seat) = self.turn.admit_large().await else {
+            return Vec::new();
+        };
+        let stream = Arc::clone(&self.stream);
+        let reading = tokio::task::spawn_blocking(move || {
+            let _seat = seat;
+            stream.catch_up(catch_up)
+        });
+        match reading.await {
+            Ok(notices) => notices,
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            // The server stops.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
     /// Waits for the next notices, at least one. Call it again only after sending them.
     pub(crate) async fn next(&mut self) -> Vec<KvNotice> {
         let stream = &self.stream;
         loop {
             if let Some(catch_up) = self.catch_up.take() {
-                let caught = catch_up.scan(stream.hub.publisher.version().state.kv());
-                let notices = stream.hub.lock().settle(caught);
+                let is_large = catch_up.is_large(stream.hub.publisher.version().state.kv());
+                let notices = match is_large {
+                    true => self.catch_up_aside(catch_up).await,
+                    false => stream.catch_up(catch_up),
+                };
                 // Let other tasks run between two pieces.
                 tokio::task::yield_now().await;
                 if !notices.is_empty() {

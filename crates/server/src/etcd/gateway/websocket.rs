@@ -19,6 +19,7 @@ use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use super::body::BYTES_MAX;
+use crate::admission::ORIGIN;
 use crate::http::meter::Meter;
 
 /// The subprotocol before the token, which is confirmed to the caller.
@@ -43,6 +44,7 @@ where
     let token = token(&parts.headers);
     let principal = parts.extensions.remove::<Principal>();
     let meter = parts.extensions.remove::<Arc<Meter>>();
+    let origin = ORIGIN.try_get().unwrap_or_default();
     let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(BYTES_MAX);
     upgrade.on_upgrade(async move |socket| {
         let (mut told, said) = socket.split();
@@ -53,7 +55,7 @@ where
         if let Some(principal) = principal {
             request.extensions_mut().insert(principal);
         }
-        let mut lines = answer(request).await.into_body();
+        let mut lines = ORIGIN.scope(origin, answer(request)).await.into_body();
         if let Some(meter) = meter {
             lines = meter.stream(lines);
         }

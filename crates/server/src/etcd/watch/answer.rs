@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::{BufMut, Bytes};
 use prost::Message;
 use prost::encoding::{self, WireType};
-use quorate_coord::kv::KvChange;
+use quorate_coord::kv::{KeyValue, KvChange};
 use quorate_replica::KvEvent;
 use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
 use tonic::Status;
@@ -76,6 +76,10 @@ impl Iterator for Pieces {
                 // its own.
                 match has_large_value(&event) {
                     true => self.segments = segments(&event),
+                    // Only events that other watches get too are worth a cached copy.
+                    false if Arc::strong_count(&event) == 1 => {
+                        piece.extend_from_slice(&encode(&event))
+                    }
                     false => piece.extend_from_slice(event.encoded(encode)),
                 }
             } else if let Some(answer) = self.answers.pop_front() {
@@ -94,6 +98,11 @@ impl Iterator for Pieces {
 }
 
 impl Answer {
+    /// The memory that the gateway needs to turn it into JSON.
+    pub(super) fn json_memory(&self) -> usize {
+        7 * self.size_bytes() + 1024 * self.events.len()
+    }
+
     fn size_bytes(&self) -> usize {
         let events = self.events.iter().map(|it| encoded_len(it));
         self.head.encoded_len() + events.sum::<usize>()
@@ -108,11 +117,31 @@ fn has_large_value(event: &KvEvent) -> bool {
     (now.into_iter().chain(&event.prev)).any(|kv| kv.value_len() >= LARGE_PIECE_BYTES)
 }
 
+/// The length of [`encode`], without a copy: one message may have the whole key space. All tags
+/// take one byte, and fields with a default value are left out.
 fn encoded_len(of: &KvEvent) -> usize {
-    match has_large_value(of) {
-        true => encoding::message::encoded_len(EVENTS_TAG, &event(of)),
-        false => of.encoded(encode).len(),
-    }
+    let varint = |it: u64| 1 + encoding::encoded_len_varint(it);
+    let message = |len: usize| varint(len as u64) + len;
+    let number = |it: u64| {
+        if it == 0 {
+            0
+        } else {
+            varint(convert::signed(it) as u64)
+        }
+    };
+    let bytes = |len: usize| number(len as u64) + len;
+    let pair = |kv: &KeyValue| {
+        let numbers = [kv.create_revision, kv.mod_revision, kv.version, kv.lease].map(number);
+        message(bytes(kv.key.len()) + bytes(kv.value_len()) + numbers.iter().sum::<usize>())
+    };
+    let change = match &of.change {
+        KvChange::Put(now) => pair(now),
+        KvChange::Delete { key, mod_revision } => {
+            number(mvccpb::event::EventType::Delete as u64)
+                + message(bytes(key.len()) + number(*mod_revision))
+        }
+    };
+    message(change + of.prev.as_ref().map_or(0, pair))
 }
 
 /// The bytes of [`encode`], with the store's own values in them. A watch that has fallen behind
@@ -154,7 +183,9 @@ fn encode(of: &KvEvent) -> Box<[u8]> {
         events: vec![event(of)],
         ..pb::WatchResponse::default()
     };
-    response.encode_to_vec().into()
+    let bytes = response.encode_to_vec();
+    debug_assert_eq!(bytes.len(), encoded_len(of));
+    bytes.into()
 }
 
 fn event(event: &KvEvent) -> mvccpb::Event {
@@ -177,7 +208,7 @@ fn event(event: &KvEvent) -> mvccpb::Event {
 }
 
 /// The messages of one notice. If the watch asked for fragments, each stays below the size limit,
-/// unless a single event is larger. They are cut one at a time, since that encodes their events.
+/// unless a single event is larger.
 #[derive(Default)]
 pub(super) struct Parts {
     rest: Option<Answer>,
@@ -217,8 +248,6 @@ impl Iterator for Parts {
 
 #[cfg(test)]
 mod tests {
-    use quorate_coord::kv::KeyValue;
-
     use super::*;
 
     const MIB: usize = 1024 * 1024;

@@ -2,7 +2,9 @@
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
+use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use axum::http;
 use bytes::Bytes;
@@ -19,11 +21,13 @@ use tonic::server::{Grpc, NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Answers;
-use super::answer::Pieces;
+use super::answer::{Answer, Pieces};
+use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
 
 /// Most messages that are ready together and share a piece.
 const BATCH_MAX: usize = 64;
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone)]
 pub(crate) struct WatchService(pub(crate) Etcd);
@@ -56,7 +60,8 @@ impl Service<http::Request<Body>> for WatchService {
                 .streaming(WatchMethod(&etcd, &mut answers), request)
                 .await;
             if let Some(answers) = answers {
-                *response.body_mut() = Body::new(StreamBody::new(frames(answers)));
+                let gateway = (answer_copies() > 1).then(|| Arc::clone(&etcd.api.calls.admission));
+                *response.body_mut() = Body::new(StreamBody::new(frames(answers, gateway)));
             }
             Ok(response)
         })
@@ -77,26 +82,74 @@ impl StreamingService<pb::WatchRequest> for WatchMethod<'_> {
     }
 }
 
-/// The body of the response. A watch ends only with an error, which goes into the trailers.
-fn frames(answers: Answers) -> impl Stream<Item = Result<Frame<Bytes>, Status>> {
-    let state = (
-        answers.ready_chunks(BATCH_MAX),
-        Pieces::default(),
-        None::<Status>,
-    );
-    stream::unfold(Some(state), async |state| {
-        let (mut batches, mut pieces, mut end) = state?;
-        loop {
-            if let Some(piece) = pieces.next() {
-                return Some((Ok(Frame::data(piece)), Some((batches, pieces, end))));
+/// Waits for the memory that the gateway needs for a message, which it holds as a whole.
+async fn reserve_json(admission: &Admission, answer: &Answer) -> Result<Option<Counted>, Status> {
+    let bytes = answer.json_memory();
+    loop {
+        if let Ok(reserved) = admission.reserve(bytes) {
+            return Ok(reserved);
+        }
+        if bytes > admission.room().max(BULK_ANSWER_BYTES) {
+            return Err(Status::resource_exhausted(format!(
+                "quorate: these events need {} MiB of memory as JSON, more than this server has \
+                 left; watch again with `fragment`",
+                bytes >> 20
+            )));
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+}
+
+/// What a response's body has yet to send.
+struct Sending {
+    batches: stream::ReadyChunks<Answers>,
+    pieces: Pieces,
+    end: Option<Status>,
+    /// Set if the messages go to the JSON gateway.
+    gateway: Option<Arc<Admission>>,
+    /// Kept until the gateway asks for the next message.
+    reserved: Option<Counted>,
+}
+
+impl Sending {
+    async fn push(&mut self, batch: Vec<Result<Answer, Status>>) -> Result<(), Status> {
+        for answer in batch {
+            let answer = answer?;
+            if let Some(admission) = &self.gateway {
+                self.reserved = reserve_json(admission, &answer).await?;
             }
-            if let Some(status) = end {
+            self.pieces.push(answer)?;
+        }
+        Ok(())
+    }
+}
+
+/// The body of the response. A watch ends only with an error, which goes into the trailers.
+fn frames(
+    answers: Answers,
+    gateway: Option<Arc<Admission>>,
+) -> impl Stream<Item = Result<Frame<Bytes>, Status>> {
+    let sending = Sending {
+        batches: answers.ready_chunks(if gateway.is_some() { 1 } else { BATCH_MAX }),
+        pieces: Pieces::default(),
+        end: None,
+        gateway,
+        reserved: None,
+    };
+    stream::unfold(Some(sending), async |sending| {
+        let mut sending = sending?;
+        loop {
+            if let Some(piece) = sending.pieces.next() {
+                return Some((Ok(Frame::data(piece)), Some(sending)));
+            }
+            if let Some(status) = sending.end {
                 let mut trailers = http::HeaderMap::new();
                 let added = status.add_header(&mut trailers);
                 return Some((added.map(|()| Frame::trailers(trailers)), None));
             }
-            let mut batch = batches.next().await?.into_iter();
-            end = batch.try_for_each(|answer| pieces.push(answer?)).err();
+            drop(sending.reserved.take());
+            let batch = sending.batches.next().await?;
+            sending.end = sending.push(batch).await.err();
         }
     })
 }
