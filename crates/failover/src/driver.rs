@@ -78,6 +78,8 @@ pub enum Log {
         offset: Option<u64>,
         /// Whether it has no keys.
         is_empty: bool,
+        /// Whether it restarts from an append-only file, which has no offset.
+        is_append_only: bool,
     },
 }
 

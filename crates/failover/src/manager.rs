@@ -101,6 +101,10 @@ struct Wishes {
 struct Hosting {
     assignment: Option<Assignment>,
     poll: Option<Poll>,
+    /// The token of the last poll, answered or not.
+    polled: FencingToken,
+    /// When the servers were last heard.
+    contact_at: Time,
     lease: (FencingToken, Time),
     /// The priority with which this session stands.
     priority: Option<i32>,
@@ -113,7 +117,7 @@ struct Hosting {
 #[derive(Debug, Default)]
 struct Gossip {
     asked_at: Option<Time>,
-    told: (FencingToken, Option<Serving>, usize, bool),
+    told: ([FencingToken; 2], Option<Serving>, usize, bool),
 }
 
 /// Manages one database.
@@ -185,10 +189,17 @@ impl Manager {
     }
 
     /// The servers have ended the session. A primary goes on as if it were cut off from them, until
-    /// its promises end: its replicas may be unable to reach the servers and answer a poll.
-    pub fn on_session_lost(&mut self) {
+    /// enough members could answer a poll.
+    pub fn on_session_lost(&mut self, now: Time) {
+        self.on_contact(now);
+        self.hosting.polled = FencingToken(self.stored.led.0 + 1);
         self.hosting.lease = Default::default();
         self.hosting.is_lost = true;
+    }
+
+    /// The servers have answered. Call it every second while they do.
+    pub fn on_contact(&mut self, now: Time) {
+        self.hosting.contact_at = now;
     }
 
     /// The agent has closed the session, or that no longer has a replica.
@@ -217,6 +228,11 @@ impl Manager {
         self.wishes.is_unfounded = true;
     }
 
+    /// The servers have named a peer's port.
+    pub fn on_peer(&mut self, node: &NodeName, port: &str) {
+        self.stored.ports.insert(node.clone(), port.into());
+    }
+
     /// Forgets a peer that no longer contends, unless its promises may count. Returns whether it
     /// did.
     pub fn forget_peer(&mut self, node: &NodeName) -> bool {
@@ -224,6 +240,7 @@ impl Manager {
         let is_gone = assignment.is_some_and(|it| it.set.member_on(node).is_none());
         if is_gone {
             self.peers.remove(node);
+            self.stored.ports.remove(node);
         }
         is_gone
     }
@@ -449,7 +466,7 @@ impl Manager {
 
     fn ask_peers(&mut self, now: Time) {
         let news = (
-            self.stopped,
+            [self.stopped, self.polled(now)],
             self.serving(now),
             self.stored.lineages.len(),
             self.problem(now).is_none() && self.is_connected(now),

@@ -61,6 +61,8 @@ pub struct Status {
     pub serving: Option<Serving>,
     /// The last tenure under which it certainly takes no more writes.
     pub stopped: FencingToken,
+    /// While it reaches the servers: they have ended all tenures below this, and want an election.
+    pub polled: FencingToken,
     /// The histories that it knows.
     pub lineages: Vec<Lineage>,
     /// The promise that the question asked for, if it is given.

@@ -1,6 +1,8 @@
 //! What an agent keeps on disk, and how it turns a database's history into a position.
 
-use quorate_types::{DataId, DataPosition, FencingToken, Revision, ShardId};
+use std::collections::BTreeMap;
+
+use quorate_types::{DataId, DataPosition, FencingToken, NodeName, Revision, ShardId};
 use serde::{Deserialize, Serialize};
 
 use crate::driver::{Log, Observation, Role};
@@ -57,6 +59,9 @@ pub struct Stored {
     /// then takes a new history, and saves files without an offset.
     #[serde(default)]
     alone_at: Option<u64>,
+    /// The URLs of the peers' ports, for a start without the servers.
+    #[serde(default)]
+    pub ports: BTreeMap<NodeName, String>,
 }
 
 impl Stored {
@@ -158,6 +163,7 @@ impl Stored {
                 id,
                 offset,
                 is_empty,
+                is_append_only,
             } = log
             else {
                 return None;
@@ -169,6 +175,11 @@ impl Stored {
                 Some(offset @ 2..) => DataPosition {
                     token: FencingToken::ZERO,
                     offset,
+                },
+                // So is an RDB file without one, unless the primary had dropped its backlog.
+                _ if !is_append_only && self.alone_at.is_none() => DataPosition {
+                    token: FencingToken::ZERO,
+                    offset: 1,
                 },
                 _ => DataPosition {
                     token: self.joined,
@@ -218,6 +229,7 @@ mod tests {
                 id: history.into(),
                 offset: Some(offset),
                 is_empty: false,
+                is_append_only: false,
             },
             attached: 0,
             priority: 0,
@@ -227,7 +239,7 @@ mod tests {
 
     #[test]
     fn file_of_a_primary_without_a_backlog_ranks_above_its_replicas() {
-        for (attached, expected) in [(0, 53), (1, 1)] {
+        for (attached, expected) in [(0, (7, 53)), (1, (0, 1))] {
             let (mut stored, token) = (Stored::default(), FencingToken(7));
             let parked = seen("1", Role::Parked, "a", 0);
             stored.observe(&parked, || DataId(1));
@@ -240,7 +252,7 @@ mod tests {
             let restarted = seen("2", Role::Parked, "d", 0);
             stored.observe(&restarted, || DataId(2));
             let position = stored.position(&restarted.log).unwrap();
-            assert_eq!((position.token, position.offset), (token, expected));
+            assert_eq!((position.token.0, position.offset), expected);
         }
     }
 }

@@ -123,11 +123,7 @@ impl Exec {
     }
 
     /// A check that hangs must not hold up the order to stop a primary.
-    async fn observe(&mut self, order: &Order) -> Result<Observation, String> {
-        let limit = match order {
-            Order::Lead { until, .. } | Order::Quiesce { until } => until.since(boot_time()),
-            _ => self.ttl,
-        };
+    async fn observe(&mut self, limit: Duration) -> Result<Observation, String> {
         let check = async {
             self.run("health", &self.config.health, &[]).await?;
             self.position().await
@@ -150,10 +146,18 @@ impl Exec {
     }
 
     pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Observation, Outage> {
-        let result = match self.change_role(order).await {
+        let was_primary = self.role == Role::Primary;
+        let changed = self.change_role(order).await;
+        let limit = match order {
+            // A slow promotion outlasts its order's deadline, which has been extended since.
+            Order::Lead { until, .. } if !was_primary => until.since(boot_time()).max(self.ttl / 4),
+            Order::Lead { until, .. } | Order::Quiesce { until } => until.since(boot_time()),
+            _ => self.ttl,
+        };
+        let result = match changed {
             Err(why) => Err(Outage::Unknown(why)),
-            Ok(()) if *order == Order::Park => self.observe(order).await.map_err(Outage::Stopped),
-            Ok(()) => self.observe(order).await.map_err(Outage::Unknown),
+            Ok(()) if *order == Order::Park => self.observe(limit).await.map_err(Outage::Stopped),
+            Ok(()) => self.observe(limit).await.map_err(Outage::Unknown),
         };
         if result.is_err() {
             self.role = Role::Unknown;

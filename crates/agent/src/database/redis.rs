@@ -76,6 +76,7 @@ struct Server {
     refusal: Option<io::Error>,
     settings: BTreeMap<String, String>,
     settings_at: Time,
+    vouched: Option<[String; 2]>,
 }
 
 struct Info(String);
@@ -103,18 +104,28 @@ impl Info {
         })
     }
 
-    fn log(&self) -> io::Result<Log> {
+    /// `vouched` is kept between calls: the history and the last load, when the offset was certain.
+    fn log(&self, vouched: &mut Option<[String; 2]>) -> io::Result<Log> {
         let offset = self.number("master_repl_offset")?;
         // A full sync that fails leaves the old id and offset on other data. Only the replica's
         // own offset, which falls to 0 or 1, shows that.
         let applied = self.number("slave_repl_offset").unwrap_or(offset);
+        let is_empty = !(self.0.lines()).any(|it| it.starts_with("db") && it.contains(":keys="));
+        let source = ["master_replid", "rdb_last_load_keys_loaded"].map(|it| self.text(it).into());
+        let offset = if applied > 1 || applied == offset {
+            *vouched = Some(source);
+            Some(applied)
+        } else {
+            // That offset also falls if the link breaks during `CLIENT PAUSE` or a transfer. The
+            // data is intact unless a load has begun, which flushes it first.
+            vouched.take_if(|it| is_empty || *it != source);
+            vouched.as_ref().map(|_| offset)
+        };
         Ok(Log::History {
             id: self.text("master_replid").into(),
-            offset: (applied > 1 || applied == offset).then_some(applied),
-            is_empty: !self
-                .0
-                .lines()
-                .any(|it| it.starts_with("db") && it.contains(":keys=")),
+            offset,
+            is_empty,
+            is_append_only: self.text("aof_enabled") == "1",
         })
     }
 }
@@ -147,6 +158,7 @@ impl Server {
             refusal: None,
             settings: BTreeMap::new(),
             settings_at: Time::ZERO,
+            vouched: None,
         };
         let reply = server.connection.call(&[FENCE, "-1"]).await;
         match reply.and_then(|it| server.note_clock(&it)) {
@@ -200,6 +212,7 @@ impl Server {
         let mut last = || replies.pop().expect("each command has a reply");
         let info = Info(text_of(&last()?));
         if info.text("loading") == "1" || info.text("async_loading") == "1" {
+            self.vouched = None;
             return Err(io::Error::other("it loads its data"));
         }
         // A replica with `replica-serve-stale-data no` answers MASTERDOWN, and is not faulty.
@@ -243,7 +256,7 @@ impl Server {
             run: self.run.clone(),
             address: join_address(host, port),
             role,
-            log: info.log()?,
+            log: info.log(&mut self.vouched)?,
             attached: info
                 .number("connected_slaves")?
                 .try_into()
@@ -427,6 +440,33 @@ mod tests {
     use super::*;
 
     #[test]
+    fn offset_outlasts_a_broken_link_but_no_load() {
+        for (loaded, keys, is_kept) in [
+            (5, "db0:keys=9", true),
+            (2, "db0:keys=2", false),
+            (5, "", false),
+        ] {
+            let mut vouched = None;
+            let mut read = |own, loaded, keys| {
+                let text = format!(
+                    "master_replid:ab\r\nmaster_repl_offset:900\r\nslave_repl_offset:{own}\r\n\
+                     rdb_last_load_keys_loaded:{loaded}\r\n{keys}\r\n"
+                );
+                let log = Info(text).log(&mut vouched).unwrap();
+                matches!(
+                    log,
+                    Log::History {
+                        offset: Some(900),
+                        ..
+                    }
+                )
+            };
+            assert!(read(900, 5, "db0:keys=9"));
+            assert_eq!(read(1, loaded, keys), is_kept);
+        }
+    }
+
+    #[test]
     fn offset_counts_only_while_the_replica_vouches_for_it() {
         for (own, expected) in [("900", Some(900)), ("1", None), ("0", None)] {
             let text = format!(
@@ -434,11 +474,12 @@ mod tests {
             );
             let (id, is_empty) = ("ab".into(), true);
             assert_eq!(
-                Info(text).log().unwrap(),
+                Info(text).log(&mut None).unwrap(),
                 Log::History {
                     id,
                     offset: expected,
-                    is_empty
+                    is_empty,
+                    is_append_only: false
                 }
             );
         }

@@ -146,6 +146,7 @@ impl Runner {
             interval,
             seed: quorate_client::replica::new_data_id().0,
         };
+        let ports = stored.ports.clone();
         let manager = Manager::new(settings, stored, boot_time());
         let published = watch::Sender::new(Published {
             view: manager.view(boot_time()),
@@ -169,7 +170,7 @@ impl Runner {
         ));
         let mut spec = NodeSpec::new(node.clone());
         spec.labels = own.labels;
-        Ok(Self {
+        let mut runner = Self {
             handle: Handle {
                 set,
                 shard,
@@ -208,7 +209,11 @@ impl Runner {
             },
             published,
             tasks,
-        })
+        };
+        for (node, url) in &ports {
+            runner.add_peer(node, Some(url));
+        }
+        Ok(runner)
     }
 
     pub(crate) fn handle(&self) -> Handle {
@@ -276,6 +281,7 @@ impl Runner {
         else {
             return self.manager.on_unfounded();
         };
+        self.manager.on_contact(boot_time());
         let is_first = setting(&group.spec, FIRST_PRIMARY_LABEL) == Some(self.node.as_str());
         self.backbone.is_paused = setting(&group.spec, PAUSED_LABEL).is_some();
         self.manager.on_settings(is_first, self.backbone.is_paused);
@@ -285,18 +291,21 @@ impl Runner {
             is_gone.then(|| task.abort()).is_none()
         });
         for contender in &contenders {
-            self.add_peer(&contender.node, &contender.spec.configuration.endpoints);
+            self.add_peer(
+                &contender.node,
+                contender.spec.configuration.endpoints.get(1),
+            );
         }
     }
 
-    fn add_peer(&mut self, node: &NodeName, endpoints: &[String]) {
-        let known = self.peers.tasks.get(node).map(|(url, _)| url);
-        let Some(url) = endpoints
-            .get(1)
-            .filter(|it| *node != self.node && known != Some(it))
-        else {
+    fn add_peer(&mut self, node: &NodeName, url: Option<&String>) {
+        let Some(url) = url.filter(|_| *node != self.node) else {
             return;
         };
+        self.manager.on_peer(node, url);
+        if (self.peers.tasks.get(node)).is_some_and(|(known, _)| known == url) {
+            return;
+        }
         let peer = Peer {
             node: node.clone(),
             url: url.clone(),
@@ -322,7 +331,7 @@ impl Runner {
             Some(Input::Event(event)) => self.on_event(event),
             None => {
                 log(&format!("{}: the session was lost", self.handle.set));
-                self.manager.on_session_lost();
+                self.manager.on_session_lost(boot_time());
                 self.end_session();
             }
         }
@@ -388,7 +397,7 @@ impl Runner {
         match directive {
             ReplicaDirective::Host(assignment) if assignment.shard.name == self.handle.shard => {
                 if let Some(leader) = &assignment.leader {
-                    self.add_peer(&leader.node, &leader.endpoints);
+                    self.add_peer(&leader.node, leader.endpoints.get(1));
                 }
                 self.manager.on_assignment(boot_time(), *assignment);
                 self.backbone.group_changed.notify_one();

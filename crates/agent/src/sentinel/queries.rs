@@ -17,7 +17,9 @@ const PRIMARY_TIMEOUT: Duration = Duration::from_millis(80);
 pub(super) async fn answer(port: &Port, name: &str, arguments: &[&str]) -> Result<Reply, Reply> {
     match (name, arguments) {
         ("sentinel", [what, arguments @ ..]) => {
-            sentinel(port, &what.to_ascii_lowercase(), arguments).await
+            // Valkey has other names for the same subcommands.
+            let what = what.to_ascii_lowercase().replace("primaries", "masters");
+            sentinel(port, &what.replace("primary", "master"), arguments).await
         }
         ("info", _) => Ok(Reply::Text(info(port))),
         ("role", []) => Ok(Reply::List(vec![
@@ -227,10 +229,10 @@ async fn fail_over(port: &Port, database: &Handle) -> Result<Reply, Reply> {
     let ordered = port
         .client
         .transfer_group(&database.shard, None, TransferMode::Handover);
-    ordered
-        .await
-        .map(|_| Reply::ok())
-        .map_err(|error| Reply::error(format!("ERR {error}")))
+    ordered.await.map(|_| Reply::ok()).map_err(|error| {
+        let cause = std::error::Error::source(&error).map(|it| format!(": {it}"));
+        Reply::error(format!("ERR {error}{}", cause.unwrap_or_default()))
+    })
 }
 
 fn info(port: &Port) -> String {

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use quorate_agent::database::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, node_of, setting, shard_of};
 use quorate_client::api::GroupDetail;
 use quorate_client::{
-    ApiErrorKind, Client, ElectionPolicy, GroupName, GroupSpec, NodeName, ReplicaStatus,
-    ShardOrder, ShardSpec,
+    ApiErrorKind, Client, ElectionPolicy, GroupName, GroupSpec, NodeHealth, NodeName,
+    ReplicaStatus, ShardOrder, ShardSpec,
 };
 
 use crate::args::Careful;
@@ -347,6 +347,33 @@ async fn check_not_paused(set: &Set, client: &Client) -> anyhow::Result<()> {
         .into())
 }
 
+/// Refuses to remove a healthy server without which `WAIT` could confirm nothing.
+async fn check_dispensable(
+    client: &Client,
+    node: &NodeName,
+    replicas: &[(NodeName, ReplicaStatus)],
+    acks: u32,
+) -> anyhow::Result<()> {
+    let agents = client.describe_operations(None).await?.agents;
+    let is_healthy = |node: &NodeName| {
+        let agent = agents.iter().find(|it| it.view.node == *node);
+        agent.is_some_and(|it| it.is_present && it.health == NodeHealth::Passing)
+    };
+    let others = replicas
+        .iter()
+        .filter(|it| it.0 != *node && is_member(it.1));
+    let healthy = others.filter(|it| is_healthy(&it.0)).count();
+    if !is_healthy(node) || healthy > acks as usize {
+        return Ok(());
+    }
+    let message = format!(
+        "`WAIT {acks}` needs {} healthy servers, but only {healthy} would be left without `{node}`",
+        acks + 1
+    );
+    let hint = "repair the others or add one first; `quorate op agents --all` shows their health";
+    Err(Failure::new(Code::Failed, message).with_hint(hint).into())
+}
+
 /// Adds or removes a node. Each part is idempotent, so the command may be repeated.
 async fn resize(
     context: &Context,
@@ -368,6 +395,9 @@ async fn resize(
         .filter(|(it, status)| *it != node && *status != ReplicaStatus::Leaving);
     let count = others.count() as u32 + u32::from(is_added);
     let next = sized(spec.clone(), count, acks_of(&spec))?;
+    if !is_added {
+        check_dispensable(&client, &node, &replicas, acks_of(&spec)).await?;
+    }
     let what = format!(
         "give `{}` {count} servers, {} {node}",
         set.name,
@@ -380,6 +410,14 @@ async fn resize(
         .confirm(args.set.careful, &format!("Do you want to {what}?"))
         .await?;
     let hosts = client.list_shards(None).await?.hosts;
+    // The servers might choose another waiting agent, and overwrite its data.
+    let suffix = node_of("", set.name.as_str());
+    for host in hosts.iter().filter(|it| !it.is_drained && it.node != node) {
+        if host.node.as_str().ends_with(&suffix) && replicas.iter().all(|it| it.0 != host.node) {
+            let node = host.node.clone();
+            client.steer_shards(ShardOrder::Drain { node }).await?;
+        }
+    }
     // Draining comes first, or the servers would choose which replica goes.
     if hosts
         .iter()

@@ -333,6 +333,13 @@ fn primary_goes_on_by_promises_until_its_followers_agents_are_gone() {
     eventually("writes go on", || {
         (set.redis(0, &["set", "k", "3"]) == "OK").then_some(())
     });
+    eventually("the restarted agent finds its primary", || {
+        let words = ["sentinel", "get-primary-addr-by-name", "db"];
+        let named = set.cli(set.nodes[1].sentinel, &words);
+        named
+            .ends_with(&set.nodes[0].port.to_string())
+            .then_some(())
+    });
 }
 
 #[test]
@@ -340,12 +347,14 @@ fn replicas_are_added_and_removed_and_a_stopped_agent_hands_over() {
     if !has_redis() {
         return;
     }
-    let mut set = Set::started(4);
-    set.run(&["add", "db", "n3"]).fails(3, "no agent runs");
-    set.start_redis(3);
-    set.start_agent(3);
+    let mut set = Set::started(5);
+    set.run(&["add", "db", "n4"]).fails(3, "no agent runs");
+    for n in [3, 4] {
+        set.start_redis(n);
+        set.start_agent(n);
+    }
     for _ in 0..2 {
-        set.run(&["add", "db", "n3"]).ok();
+        set.run(&["add", "db", "n4"]).ok();
     }
     set.wait_well();
     set.run(&["remove", "db", "n0"]).ok();
@@ -362,7 +371,8 @@ fn replicas_are_added_and_removed_and_a_stopped_agent_hands_over() {
         set.redis(primary, &["role"])
             .contains(&set.nodes[next].port.to_string())
     );
-    assert_eq!(set.redis(3, &["get", "first"]), "1");
+    assert_eq!(set.redis(4, &["get", "first"]), "1");
+    assert_eq!(set.redis(3, &["dbsize"]), "0", "it was not added");
 }
 
 #[test]
@@ -740,6 +750,10 @@ fn replica_whose_link_is_up_but_carries_nothing_is_unhealthy_and_stalls_no_switc
         let status = set.run(&["status", "db"]);
         (status.code == 1 && status.out.contains("not in sync")).then_some(())
     });
+    eventually("the only replica in sync cannot be removed", || {
+        let said = set.run(&["remove", "db", "n1", "--dry-run"]);
+        said.err.contains("only 1 would be left").then_some(())
+    });
     eventually("clients are told not to read there", || {
         let listed = set.cli(set.nodes[0].sentinel, &["sentinel", "replicas", "db"]);
         (listed.matches("s_down").count() == 1).then_some(())
@@ -834,4 +848,25 @@ fn unfenced_primary_follows_its_successor_although_its_agent_has_lost_its_file()
     set.start_agent(0);
     assert_eq!(set.wait_well(), primary);
     assert!(set.redis(0, &["role"]).starts_with("slave"));
+}
+
+#[test]
+fn switch_does_not_wait_for_a_third_server_that_has_just_frozen() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    let port = set.nodes[2].port;
+    set.configure_agent(
+        2,
+        "",
+        &format!("ttl = '1m'\nredis.address = '127.0.0.1:{port}'"),
+    );
+    set.create();
+    set.wait_well();
+    set.write(0, "first");
+    set.nodes[2].redis.as_ref().unwrap().signal(Signal::STOP);
+    // The poll's deadline is 10 s.
+    let words = ["redis", "switch", "db", "--to", "n1", "--timeout", "9s"];
+    set.cluster.run(&words).ok();
 }

@@ -324,6 +324,8 @@ impl State {
                         tally.await_others()?;
                     }
                 } else if restored.is_none()
+                    // A successor that lacks nothing need not wait for other members.
+                    && !heir.is_some_and(|it| self.can_succeed(group, &tally, it))
                     && let Some(last) = last_winner.filter(|it| self.is_unwanted(group, &it.node))
                     && let Some(elected) = self.elect_without(group, &tally, set, last)?
                 {
@@ -341,6 +343,12 @@ impl State {
             return Err(PollBlock::Silent(tally.silent));
         }
         self.choose_fresh(group, &tally, released)
+    }
+
+    /// Whether a node may lead, and has the newest data.
+    fn can_succeed(&self, group: &Group, tally: &Tally, node: &NodeName) -> bool {
+        let mut bids = self.bids(group, group.spec.readiness, None).into_iter();
+        bids.any(|it| it.node == *node && tally.position(it.session) == Some(tally.highest()))
     }
 
     /// Whether a node has failed as the leader, or is not to lead.

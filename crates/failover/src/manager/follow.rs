@@ -11,6 +11,8 @@ use crate::status::{Promise, Question, Serving, Status};
 /// How long a copy of an unknown history waits for a peer to explain it, before it gives up its
 /// vote.
 const LINEAGE_TIMEOUT: Duration = Duration::from_millis(500);
+/// A node that has not heard from the servers for this long is not expected to answer a poll.
+const CONTACT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 #[derive(Debug)]
 pub(super) struct Poll {
@@ -26,7 +28,8 @@ impl Manager {
         if token < self.stored.fence || token <= self.stored.led {
             return;
         }
-        self.raise_fence(token);
+        self.on_contact(now);
+        self.hosting.polled = token;
         self.stop_leading(now);
         self.stored.is_managed = true;
         self.hosting.poll = Some(Poll {
@@ -69,10 +72,7 @@ impl Manager {
             if (self.stored.promise).is_some_and(|it| it.token <= status.stopped) {
                 self.promised_until = Time::ZERO;
             }
-            // Once the session is lost, a poll may have parked the other replicas. It needs the
-            // primary's answer, so a replica that confirms nothing must not keep that in office.
-            let counts = !self.hosting.is_lost || status.role.as_ref().is_some_and(Role::is_linked);
-            if let Some(lead) = self.lead.as_mut().filter(|_| counts) {
+            if let Some(lead) = &mut self.lead {
                 lead.note_promise(asked_at, &status);
             }
         }
@@ -128,6 +128,30 @@ impl Manager {
         }
     }
 
+    pub(super) fn polled(&self, now: Time) -> FencingToken {
+        match now < self.hosting.contact_at + CONTACT_TIMEOUT {
+            true => self.hosting.polled,
+            false => FencingToken::ZERO,
+        }
+    }
+
+    /// Whether enough members are ready to elect a tenure's successor. Stopping a working primary
+    /// any sooner would leave the set without one.
+    pub(super) fn can_replace(&self, now: Time, token: FencingToken) -> bool {
+        let Some(set) = self.hosting.assignment.as_ref().map(|it| &it.set) else {
+            return false;
+        };
+        let is_ready = |Peer { status, .. }: &&Peer| {
+            let member = set.member_on(&status.node);
+            status.polled > token
+                && status.position.is_some()
+                && member.is_some_and(|it| Some(it.data) == status.data)
+        };
+        let peers = self.peers.values().filter(|it| self.is_fresh(now, it));
+        let own = self.polled(now) > token && self.position(now).is_some() && self.is_member();
+        peers.filter(is_ready).count() + usize::from(own) >= set.answers_needed().max(1)
+    }
+
     pub(super) fn answer_poll(&mut self, now: Time) {
         let leader = self
             .hosting
@@ -136,9 +160,13 @@ impl Manager {
             .and_then(|it| it.leader.as_ref());
         let decided = leader.map_or(FencingToken::ZERO, |it| it.token);
         self.hosting.poll.take_if(|it| it.token <= decided);
-        let Some(poll) = self.hosting.poll.as_mut() else {
+        let backs_primary = now < self.promised_until
+            && (self.leader(now)).is_some_and(|(_, it)| !self.can_replace(now, it.token));
+        let Some(poll) = self.hosting.poll.as_mut().filter(|_| !backs_primary) else {
             return;
         };
+        // No promise is given from here on.
+        self.stored.fence = self.stored.fence.max(poll.token);
         if now < self.promised_until {
             poll.free_at = None;
             return;

@@ -296,6 +296,7 @@ impl Manager {
             && token == self.stored.fence
             && self.is_member()
             && !follows
+            && !self.can_replace(now, token)
             && (!self.hosting.is_lost || now < self.safe_until())
             && (self.wishes.is_paused || !self.is_down(now) || self.waits_out_stall(now))
             && !self.wishes.leaves_at.is_some_and(is_late)
@@ -303,9 +304,8 @@ impl Manager {
 
     /// Without the servers nobody can replace a silent database, so it keeps its tenure.
     fn waits_out_stall(&self, now: Time) -> bool {
-        let is_dead = matches!(self.database.outage, Some(Outage::Stopped(_)));
         let is_cut_off = self.lead.as_ref().is_some_and(|it| now >= self.lease(it));
-        is_cut_off && !is_dead && !self.hosting.is_lost
+        is_cut_off && !self.hosting.is_lost
     }
 
     pub(super) fn is_member(&self) -> bool {

@@ -21,6 +21,7 @@ impl Manager {
             position: self.position(now),
             serving: self.serving(now),
             stopped: self.stopped,
+            polled: self.polled(now),
             lineages: self.stored.lineages.clone(),
             promise: None,
             priority: last.map_or(0, |it| it.priority),

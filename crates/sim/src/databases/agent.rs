@@ -274,6 +274,7 @@ impl World {
 
     fn tick_session(&mut self, at: usize) {
         let (now_ms, now) = (self.now_ms, self.hosts[at].time(self.now_ms));
+        self.agent(at).manager.on_contact(now);
         let Some(key) = self.agent(at).session.as_ref().map(|it| it.key) else {
             if self.agent(at).manager.wants_session(now)
                 && self.backbone.is_free(&self.hosts[at].name)
@@ -285,7 +286,7 @@ impl World {
         let (lives, agent) = (self.backbone.heard_ms.contains_key(&key), self.agent(at));
         let Some(session) = agent.session.as_mut().filter(|_| lives) else {
             agent.session = None;
-            agent.manager.on_session_lost();
+            agent.manager.on_session_lost(now);
             return self.step(at);
         };
         let command = session.up.pop_front_if(|(due_ms, _)| *due_ms <= now_ms);

@@ -47,7 +47,9 @@ impl World {
             .unwrap_or(TTL_MS);
         let until_ms = self.now_ms + self.random.u64(..longest_ms);
         let fault = match self.weather {
-            Weather::ServersAway if self.random.u8(..50) == 0 => 14,
+            Weather::ServersAway if self.cuts.is_empty() && self.random.u8(..25) == 0 => {
+                if self.random.bool() { 14 } else { 17 }
+            }
             Weather::ServersAway => 0,
             Weather::Switches => 1,
             _ => self.random.u8(..17),
@@ -71,6 +73,7 @@ impl World {
             14 => self.cut_from_servers(until_ms),
             15 => self.restart_promisers(until_ms),
             16 => self.resize_behind_a_cut(at, until_ms),
+            17 => self.leave_one_with_the_servers(at),
             _ if self.weather == Weather::Ruinous || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);
             }
@@ -90,6 +93,18 @@ impl World {
             };
             self.cuts.insert((at, SERVERS), until_ms);
         }
+    }
+
+    /// Only one host reaches the servers, and another is lost. No poll can succeed.
+    fn leave_one_with_the_servers(&mut self, kept: usize) {
+        let others = || (0..HOSTS).filter(move |it| *it != kept);
+        let primary = self.writable().next();
+        let lost = others()
+            .find(|it| Some(*it) != primary)
+            .expect("there are several");
+        let links = others().map(|at| (at, SERVERS));
+        let links = links.chain((0..HOSTS).map(|at| (at.min(lost), at.max(lost))));
+        self.cuts.extend(links.map(|it| (it, FAULTY_MS.end)));
     }
 
     /// A primary that only promises keep is cut off, and those who promised restart at once.

@@ -209,6 +209,7 @@ impl World {
             log: Log::History {
                 id: redis.history.to_string(),
                 offset: (!redis.is_flushed).then_some(redis.writes.len() as u64),
+                is_append_only: true,
                 is_empty: redis.writes.is_empty(),
             },
             attached,

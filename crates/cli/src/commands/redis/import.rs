@@ -44,6 +44,8 @@ struct SentinelFile {
     options: BTreeMap<String, String>,
     sets: BTreeMap<String, Monitored>,
     unsupported: BTreeSet<String>,
+    /// Whether an ACL rule gives the default user a password.
+    has_password: bool,
 }
 
 /// Splits a line as Redis does: by spaces, with both kinds of quotes.
@@ -103,7 +105,9 @@ impl SentinelFile {
     fn note(&mut self, name: &str, values: &[&str]) {
         match (name, values) {
             // Sentinel writes this line itself.
-            ("user", ["default", ..]) => {}
+            ("user", ["default", rules @ ..]) => {
+                self.has_password |= rules.iter().any(|it| it.starts_with(['#', '>']));
+            }
             _ if UNSUPPORTED.contains(&name) => drop(self.unsupported.insert(name.into())),
             ("monitor", [set, host, port, _]) => self.set(set).primary = join_address(host, port),
             ("known-replica" | "known-slave", [set, host, port]) => {
@@ -241,6 +245,13 @@ impl ImportArgs {
         })?;
         for name in &file.unsupported {
             eprintln!("warning: `{name}` is not carried over");
+        }
+        if file.has_password && file.option("requirepass").is_none() {
+            eprintln!("warning: the port's password is not carried over; set `sentinel.password`");
+        }
+        if file.option("tls-port").is_some() && file.options.get("port").is_none_or(|it| it != "0")
+        {
+            eprintln!("warning: `port` is not carried over; the agent listens on `tls-port` only");
         }
         let mut agent = table([("node", Some(self.node.as_str()))]);
         agent.insert("sentinel".into(), file.port(&own_host).into());

@@ -74,6 +74,9 @@ fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> V
         .filter(|it| it.role != "primary" && it.role != "parked")
         .count();
     match primary {
+        None if rows.iter().any(|it| it.role == "replica") => warnings.push(
+            "no primary has answered, but a replica follows one; it may take writes out of the servers' reach".into(),
+        ),
         None => warnings.push(format!(
             "no primary has answered; see `quorate why {}`, and after a cold start `quorate accept-loss {}`",
             set.shard, set.name
