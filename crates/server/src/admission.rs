@@ -306,12 +306,15 @@ impl Admission {
         }
     }
 
+    fn may_catch_up(&self) -> bool {
+        self.check_answer(COUNTED_BYTES).is_ok() && self.memory.pressure() < Pressure::Critical
+    }
+
     /// Waits until a watch may read old changes. It cannot be refused, so it lines up again, behind
     /// those that can still finish in time.
     pub(crate) async fn admit_catch_up(&self, user: &Principal) -> Seat {
         loop {
-            if self.memory.pressure() < Pressure::Critical
-                && self.check_answer(COUNTED_BYTES).is_ok()
+            if self.may_catch_up()
                 && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
             {
                 return seat;

@@ -6,7 +6,7 @@
 mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
-mod pacer;
+pub(crate) mod pacer;
 mod record;
 mod request_size;
 mod socket;
@@ -41,7 +41,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::codegen::Service as _;
 
 use self::meter::Meter;
-use self::pacer::{Paced, Pacer};
+use self::pacer::{Paced, Pacer, yield_to_ready};
 use self::socket::Socket;
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
@@ -54,6 +54,8 @@ use crate::{access, probes, witness};
 
 /// Closes connections that neither finish their TLS handshake nor send a byte.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Thousands of clients may connect at once.
+const ACCEPTS_TOGETHER: u64 = 16;
 /// Least time between two warnings of one kind.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -164,8 +166,11 @@ async fn accept_forever(
     let routes = Arc::new(routes);
     let places = Arc::new(Semaphore::new(connections_max));
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
-    loop {
+    for accepted in 0_u64.. {
         while connections.try_join_next().is_some() {}
+        if accepted.is_multiple_of(ACCEPTS_TOGETHER) {
+            yield_to_ready().await;
+        }
         if places.available_permits() == 0 && full.allows() {
             tracing::warn!(
                 connections_max,
@@ -183,7 +188,7 @@ async fn accept_forever(
             .await
             .expect("the semaphore is never closed");
         let (stream, address) = match listener.accept().await {
-            Ok(accepted) => accepted,
+            Ok(both) => both,
             Err(error) => {
                 // Probably out of file descriptors: others may be closed soon.
                 tracing::warn!(%error, "cannot accept a client's connection");

@@ -1,6 +1,6 @@
 //! One bounded piece of a version's changes, sorted by watch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_coord::kv::KvChange;
@@ -54,8 +54,13 @@ impl Piece {
             }
             if revision > piece.through {
                 matches = 0;
-            } else if matches > changes + MATCHES_MAX && !piece.found.is_empty() {
-                return Err(piece.heaviest());
+            } else if matches > changes + MATCHES_MAX {
+                let mut heaviest = piece.heaviest();
+                // Watches that filter all changes out cost as much.
+                index.find(change.key(), &mut |watch| _ = heaviest.insert(watch));
+                if !heaviest.is_empty() {
+                    return Err(Vec::from_iter(heaviest));
+                }
             }
             piece.through = revision;
             changes += 1;
@@ -64,6 +69,7 @@ impl Piece {
             let mut shared_bytes = 0;
             index.find(change.key(), &mut |watch| {
                 matches += 1;
+                bytes += size_of::<KvEvent>();
                 let filter = filter_of(watch);
                 if !filter.wants(change) {
                     return;
@@ -75,7 +81,6 @@ impl Piece {
                     plain.get_or_insert_with(|| KvEvent::new(change.clone(), None))
                 };
                 shared_bytes = shared_bytes.max(event.size_bytes());
-                bytes += size_of::<KvEvent>();
                 piece
                     .found
                     .entry(watch)
@@ -88,10 +93,10 @@ impl Piece {
         Ok(piece)
     }
 
-    fn heaviest(self) -> Vec<WatchKey> {
-        let mean = self.found.values().map(Vec::len).sum::<usize>() / self.found.len();
-        let heavy = self.found.into_iter().filter(|(_, it)| it.len() >= mean);
-        heavy.map(|(key, _)| key).collect()
+    fn heaviest(&self) -> BTreeSet<WatchKey> {
+        let mean = self.found.values().map(Vec::len).sum::<usize>() / self.found.len().max(1);
+        let heavy = self.found.iter().filter(|(_, it)| it.len() >= mean);
+        heavy.map(|(key, _)| *key).collect()
     }
 }
 

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Admission, BULK_ANSWER_BYTES, ORIGIN, Origin, Seat};
+use super::{Admission, ORIGIN, Origin, Seat};
 
 const TURN: Duration = Duration::from_secs(2);
 /// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
@@ -63,9 +63,7 @@ impl Turn {
         let seat = ORIGIN
             .scope(self.origin, self.admission.admit_read(&self.user))
             .await;
-        let seat = seat
-            .ok()
-            .filter(|_| self.admission.check_answer(BULK_ANSWER_BYTES).is_ok());
+        let seat = seat.ok().filter(|_| self.admission.may_catch_up());
         if seat.is_none() {
             tokio::time::sleep(IDLE_MAX).await;
         }

@@ -31,6 +31,7 @@ mod json;
 mod websocket;
 
 use super::answers::Large;
+use super::watch::Mailbox;
 use body::{Trouble, Values};
 use codec::Raw;
 
@@ -243,7 +244,7 @@ async fn ask(
             .server_streaming(request, method.path.clone(), Raw)
             .await;
         let stream = answered.map_err(|status| stream_error(&status))?;
-        let stream = results(stream.into_inner(), Arc::clone(method), ());
+        let stream = results(stream, Arc::clone(method), ());
         return Ok(streamed(stream));
     }
     let answered = client.unary(request, method.path.clone(), Raw).await;
@@ -287,11 +288,7 @@ async fn exchange(
     let request = wrap.request(ReceiverStream::new(receiver));
     let answered = client.streaming(request, method.path.clone(), Raw).await;
     let stream = answered.map_err(|status| stream_error(&status))?;
-    Ok(streamed(results(
-        stream.into_inner(),
-        Arc::clone(method),
-        guard,
-    )))
+    Ok(streamed(results(stream, Arc::clone(method), guard)))
 }
 
 /// Passes the caller's further messages on. A malformed one ends the input without an error, as in
@@ -347,21 +344,29 @@ async fn transcode(
 
 /// The lines of a streamed answer. `guard` is dropped with the stream.
 fn results<G: Send + 'static>(
-    stream: Streaming<Bytes>,
+    response: tonic::Response<Streaming<Bytes>>,
     method: Arc<Method>,
     guard: G,
 ) -> impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static {
-    let begin = Some((stream, method, guard));
+    let (_, stream, mut extensions) = response.into_parts();
+    let mailbox = extensions
+        .remove::<Option<Mailbox>>()
+        .flatten()
+        .unwrap_or_default();
+    let begin = Some((stream, mailbox, method, guard));
     futures_util::stream::unfold(begin, |going| async {
-        let (mut stream, method, guard) = going?;
+        let (mut stream, mailbox, method, guard) = going?;
         let line = match stream.next().await? {
-            Ok(message) => transcode(message, &method, None).await,
+            Ok(message) => {
+                let (message, _memory) = mailbox.take().unwrap_or((message, None));
+                transcode(message, &method, None).await
+            }
             Err(status) => Err(status),
         };
         Some(match line {
             Ok(text) => {
                 let line = Bytes::from(format!("{{\"result\":{text}}}\n"));
-                (Ok(line), Some((stream, method, guard)))
+                (Ok(line), Some((stream, mailbox, method, guard)))
             }
             Err(status) => (Ok(stream_error_line(&status).into()), None),
         })

@@ -7,6 +7,7 @@ mod answer;
 mod service;
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
@@ -18,28 +19,34 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Request, Status, Streaming};
 
 use super::{Etcd, convert, errors};
+use crate::http::meter::Meter;
 use crate::publish::kv_hub::{KvReader, KvStream};
 
 use answer::{Answer, Parts};
-pub(super) use service::WatchService;
+pub(super) use service::{Mailbox, WatchService};
 
 type Answers = Pin<Box<dyn Stream<Item = Result<Answer, Status>> + Send>>;
 
 impl Etcd {
     fn watch(&self, request: Request<Streaming<pb::WatchRequest>>) -> Answers {
-        let (metadata, extensions, requests) = request.into_parts();
+        let (metadata, mut extensions, requests) = request.into_parts();
+        let meter = extensions.remove::<Arc<Meter>>();
         let context = Request::from_parts(metadata, extensions, ());
         // A bad token is refused with the first watch.
         let user =
             (self.caller(&context)).map_or_else(|_| crate::tls::anonymous(), |it| it.sharer());
         let (stream, reader) = self.api.kv_hub.open(user);
         let etcd = self.clone();
-        let hearing = tokio::spawn(async move {
+        let hearing = async move {
             tokio::select! {
                 status = etcd.hear(&context, &stream, requests) => status,
                 never = etcd.tick_watches(&stream) => never,
             }
-        });
+        };
+        let hearing = match meter {
+            Some(meter) => tokio::spawn(meter.pace(hearing)),
+            None => tokio::spawn(hearing),
+        };
         let telling = Telling {
             etcd: self.clone(),
             reader,

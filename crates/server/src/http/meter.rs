@@ -17,7 +17,7 @@ use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tokio::time::Sleep;
 
 use super::kind::Kind;
-use super::pacer::{Lane, Paced};
+use super::pacer::{Lane, Paced, Running};
 use super::request_size::RequestSize;
 use crate::admission::{Admission, COUNTED_BYTES, Counted, Intake};
 use crate::{access, etcd};
@@ -77,7 +77,7 @@ impl Meter {
             Err(refusal) => return refuse(refusal),
         };
         let request = if kind == Kind::Stream {
-            // For a WebSocket, whose answers do not pass here.
+            // For a watch's requests and a WebSocket's answers, which do not pass here.
             request.extensions_mut().insert(Arc::clone(&self));
             request.map(Body::new)
         } else {
@@ -117,6 +117,11 @@ impl Meter {
             }
             Kind::Vital | Kind::Waiter | Kind::Other => Ok(()),
         }
+    }
+
+    /// Paces a task that a call has spawned. It never ends, so it must not overtake other calls.
+    pub(crate) fn pace<F: Future + Send + 'static>(&self, work: F) -> Running<F> {
+        Paced::new(self.lane.sibling()).run(work)
     }
 
     /// Meters the answers of a watch on a WebSocket.

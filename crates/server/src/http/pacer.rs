@@ -24,8 +24,25 @@ const ADVANCE_US: u64 = 10;
 /// A longer poll may have been preempted, which is not its lane's fault.
 const CHARGE_US_MAX: u64 = 1_000;
 
+/// How many tasks may be ready when more work is started, and how long that waits for them.
+const READY_MAX: usize = 16;
+const YIELD_TIME_MAX: Duration = Duration::from_millis(30);
+
+/// Lets the tasks run that are ready. One yield is not enough: tokio rarely looks at its shared
+/// queue, where a burst's tasks wait, and those that the step thread has woken.
+pub(crate) async fn yield_to_ready() {
+    let (runtime, began) = (tokio::runtime::Handle::current().metrics(), Instant::now());
+    loop {
+        tokio::task::yield_now().await;
+        if runtime.global_queue_depth() <= READY_MAX || began.elapsed() > YIELD_TIME_MAX {
+            return;
+        }
+    }
+}
+
 /// A task's place: its lane's id, and the order of arrival.
 type Ticket = (u64, u64);
+const NOT_URGENT: u64 = 1 << 62;
 
 /// # Invariants
 /// - `lanes` has each lane with a waiting task once, under a time no later than its `next_start`.
@@ -114,7 +131,7 @@ impl Pacer {
         loop {
             self.congestion.notified().await;
             while self.is_congested.load(Relaxed) {
-                tokio::task::yield_now().await;
+                yield_to_ready().await;
                 // A long poll uses up several slices, since a keep-alive needs several turns.
                 let spent_us = self.spent_us.load(Relaxed);
                 self.spent_us
@@ -158,10 +175,19 @@ pub(super) struct Lane {
     next_start: Arc<AtomicU64>,
 }
 
+impl Lane {
+    /// Another lane, with a share of its own.
+    pub(super) fn sibling(&self) -> Arc<Self> {
+        self.pacer.lane()
+    }
+}
+
 /// One task of a lane.
 pub(super) struct Paced {
     lane: Arc<Lane>,
     ticket: Option<Ticket>,
+    /// Whether its next turn comes before those of calls that have not begun.
+    is_urgent: bool,
     /// Time that no other task wanted is free.
     has_waited: bool,
 }
@@ -171,6 +197,7 @@ impl Paced {
         Self {
             lane,
             ticket: None,
+            is_urgent: false,
             has_waited: false,
         }
     }
@@ -190,7 +217,12 @@ impl Paced {
             return Poll::Ready(());
         }
         // A task that was woken too late for its slice keeps its place.
-        let ticket = *self.ticket.get_or_insert_with(|| (*id, queue.draw()));
+        let ticket = *self.ticket.get_or_insert_with(|| {
+            (
+                *id,
+                queue.draw() + if self.is_urgent { 0 } else { NOT_URGENT },
+            )
+        });
         queue.push(&self.lane, ticket, cx.waker().clone());
         if !pacer.is_congested.swap(true, Relaxed) {
             pacer.congestion.notify_one();
@@ -237,7 +269,7 @@ impl Paced {
 }
 
 /// The future of [`Paced::run`].
-pub(super) struct Running<F: Send + 'static> {
+pub(crate) struct Running<F: Send + 'static> {
     paced: Paced,
     work: Option<Pin<Box<F>>>,
 }
@@ -248,6 +280,8 @@ impl<F: Future + Send> Future for Running<F> {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let Self { paced, work } = self.get_mut();
         ready!(paced.poll_turn(cx));
+        // It may hold a seat, which a flood of new calls must not keep taken.
+        paced.is_urgent = true;
         let pending = work.as_mut().expect("a finished future is not polled");
         let output = ready!(paced.timed(|| pending.as_mut().poll(cx)));
         *work = None;

@@ -6,7 +6,7 @@
 
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_replica::{
     KvCatchUp, KvNotice, KvStreamId, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatches,
@@ -16,8 +16,12 @@ use tokio::sync::Notify;
 
 use crate::admission::Admission;
 use crate::admission::turn::Turn;
+use crate::http::pacer::yield_to_ready;
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
+
+/// After a piece that took this long, dispatching leaves the thread to others for as long.
+const LONG_PIECE: Duration = Duration::from_millis(10);
 
 type Watches = KvWatches<Arc<Notify>>;
 
@@ -106,16 +110,19 @@ impl KvHub {
             loop {
                 // Always take the newest version. Its change log has the earlier changes, so no
                 // older version is kept alive.
-                let version = self.publisher.version();
+                let (version, began) = (self.publisher.version(), Instant::now());
                 let more = self.lock().dispatch(version.state.kv(), &mut woken);
                 drop(version);
                 for waker in woken.drain(..) {
                     waker.notify_one();
                 }
+                if began.elapsed() > LONG_PIECE {
+                    tokio::time::sleep(began.elapsed()).await;
+                }
                 if !more {
                     break;
                 }
-                tokio::task::yield_now().await;
+                yield_to_ready().await;
             }
             changes.changed().await.expect("self holds the publisher");
         }

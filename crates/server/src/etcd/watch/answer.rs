@@ -27,6 +27,7 @@ const PREV_KV_TAG: u32 = 3;
 const VALUE_TAG: u32 = 5;
 
 /// One message to a client.
+#[derive(Default)]
 pub(super) struct Answer {
     /// All fields but the events.
     head: pb::WatchResponse,
@@ -98,6 +99,24 @@ impl Iterator for Pieces {
 }
 
 impl Answer {
+    /// The whole message, without gRPC's framing.
+    pub(super) fn into_bytes(self) -> Bytes {
+        let mut bytes = Vec::with_capacity(self.size_bytes());
+        self.head.encode(&mut bytes).expect("a vector grows");
+        for it in &self.events {
+            encoding::message::encode(EVENTS_TAG, &event(it), &mut bytes);
+        }
+        bytes.into()
+    }
+
+    /// The memory of its events, if they are too many for a stream's queue and so its own.
+    pub(super) fn own_memory(&self) -> usize {
+        match self.events.len() {
+            0..4_096 => 0,
+            count => count * size_of::<KvEvent>(),
+        }
+    }
+
     /// The memory that the gateway needs to turn it into JSON.
     pub(super) fn json_memory(&self) -> usize {
         7 * self.size_bytes() + 1024 * self.events.len()

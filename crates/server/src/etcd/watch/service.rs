@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -60,8 +60,11 @@ impl Service<http::Request<Body>> for WatchService {
                 .streaming(WatchMethod(&etcd, &mut answers), request)
                 .await;
             if let Some(answers) = answers {
-                let gateway = (answer_copies() > 1).then(|| Arc::clone(&etcd.api.calls.admission));
-                *response.body_mut() = Body::new(StreamBody::new(frames(answers, gateway)));
+                let gateway = (answer_copies() > 1).then(Mailbox::default);
+                response.extensions_mut().insert(gateway.clone());
+                let admission = Arc::clone(&etcd.api.calls.admission);
+                *response.body_mut() =
+                    Body::new(StreamBody::new(frames(answers, admission, gateway)));
             }
             Ok(response)
         })
@@ -79,6 +82,24 @@ impl StreamingService<pb::WatchRequest> for WatchMethod<'_> {
     fn call(&mut self, request: Request<Streaming<pb::WatchRequest>>) -> Self::Future {
         *self.1 = Some(self.0.watch(request));
         ready(Ok(Response::new(stream::empty())))
+    }
+}
+
+/// A message, and the memory to convert it.
+type Reserved = (Bytes, Option<Counted>);
+
+/// Passes one message at a time to the gateway; an empty one on the stream announces it. tonic
+/// would keep a buffer of the largest message's size for as long as the watch lives.
+#[derive(Clone, Default)]
+pub(crate) struct Mailbox(Arc<Mutex<Option<Reserved>>>);
+
+impl Mailbox {
+    fn lock(&self) -> MutexGuard<'_, Option<Reserved>> {
+        self.0.lock().expect("no holder of this lock panics")
+    }
+
+    pub(crate) fn take(&self) -> Option<Reserved> {
+        self.lock().take()
     }
 }
 
@@ -106,17 +127,23 @@ struct Sending {
     pieces: Pieces,
     end: Option<Status>,
     /// Set if the messages go to the JSON gateway.
-    gateway: Option<Arc<Admission>>,
-    /// Kept until the gateway asks for the next message.
-    reserved: Option<Counted>,
+    gateway: Option<Mailbox>,
+    admission: Arc<Admission>,
+    /// Counts large revisions in `pieces`.
+    unsent: Vec<Counted>,
 }
 
 impl Sending {
     async fn push(&mut self, batch: Vec<Result<Answer, Status>>) -> Result<(), Status> {
         for answer in batch {
-            let answer = answer?;
-            if let Some(admission) = &self.gateway {
-                self.reserved = reserve_json(admission, &answer).await?;
+            let mut answer = answer?;
+            if let bytes @ 1.. = answer.own_memory() {
+                self.unsent.push(self.admission.unsent(bytes));
+            }
+            if let Some(mailbox) = &self.gateway {
+                let memory = reserve_json(&self.admission, &answer).await?;
+                *mailbox.lock() = Some((std::mem::take(&mut answer).into_bytes(), memory));
+                self.unsent.clear();
             }
             self.pieces.push(answer)?;
         }
@@ -127,14 +154,16 @@ impl Sending {
 /// The body of the response. A watch ends only with an error, which goes into the trailers.
 fn frames(
     answers: Answers,
-    gateway: Option<Arc<Admission>>,
+    admission: Arc<Admission>,
+    gateway: Option<Mailbox>,
 ) -> impl Stream<Item = Result<Frame<Bytes>, Status>> {
     let sending = Sending {
         batches: answers.ready_chunks(if gateway.is_some() { 1 } else { BATCH_MAX }),
         pieces: Pieces::default(),
         end: None,
         gateway,
-        reserved: None,
+        admission,
+        unsent: Vec::new(),
     };
     stream::unfold(Some(sending), async |sending| {
         let mut sending = sending?;
@@ -147,7 +176,7 @@ fn frames(
                 let added = status.add_header(&mut trailers);
                 return Some((added.map(|()| Frame::trailers(trailers)), None));
             }
-            drop(sending.reserved.take());
+            sending.unsent.clear();
             let batch = sending.batches.next().await?;
             sending.end = sending.push(batch).await.err();
         }
