@@ -92,13 +92,18 @@ pub(crate) struct Etcd {
 
 impl Etcd {
     pub(crate) fn new(api: Arc<ApiState>, config: &KeySpaceConfig) -> Self {
+        let admission = Arc::clone(&api.calls.admission);
         Self {
             waiting: waiting::Waiting::new(Arc::clone(&api.publisher)),
             api,
             lease_ids: Arc::default(),
             restore_wait: Arc::default(),
             quota: Arc::new(quota::Quota::new(config.quota_bytes)),
-            passwords: passwords::Passwords::new(config.bcrypt_cost, config.auth_token_ttl),
+            passwords: passwords::Passwords::new(
+                config.bcrypt_cost,
+                config.auth_token_ttl,
+                admission,
+            ),
         }
     }
 

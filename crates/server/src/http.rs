@@ -177,12 +177,6 @@ async fn accept_forever(
                 "new clients wait, because all connections are in use; a low limit of open files lowers this number"
             );
         }
-        // Each connection takes tens of kilobytes.
-        while connections_max - places.available_permits() >= limits::CONNECTIONS_ASSURED
-            && routes.admission.check_stream(false).is_err()
-        {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
         let place = Arc::clone(&places)
             .acquire_owned()
             .await

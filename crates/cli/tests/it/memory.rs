@@ -37,7 +37,7 @@ impl Limited {
             command
         };
         if !limited().arg("true").status().is_ok_and(|it| it.success()) {
-            writeln!(std::io::stderr(), "SKIPPED: cannot make a mount namespace").unwrap();
+            eprintln!("SKIPPED: cannot make a mount namespace");
             return None;
         }
         let mut cluster = Cluster::prepare();

@@ -174,7 +174,7 @@ impl Auth for Etcd {
             Some(user) => Some(user.password.clone().ok_or_else(no_password)?),
             None => None,
         };
-        if !self.passwords.matches(password, stored).await? {
+        if !self.passwords.matches(&name, password, stored).await? {
             tracing::info!(user = name, "a user failed to authenticate");
             return Err(failed());
         }
@@ -203,7 +203,7 @@ impl Auth for Etcd {
         let request = request.into_inner();
         let password = match request.options {
             Some(options) if options.no_password => None,
-            _ => Some(self.passwords.hash(request.password).await?),
+            _ => Some(self.passwords.hash(&request.name, request.password).await?),
         };
         let name = request.name;
         let change = AuthChange::AddUser { name, password };
@@ -253,7 +253,8 @@ impl Auth for Etcd {
         let caller = self.caller(&request)?;
         self.consult(&request, AuthStore::check_admin).await?;
         let request = request.into_inner();
-        let (name, password) = (request.name, self.passwords.hash(request.password).await?);
+        let name = request.name;
+        let password = self.passwords.hash(&name, request.password).await?;
         let change = AuthChange::ChangePassword { name, password };
         let header = self.change_as(&caller, change).await?;
         Ok(Response::new(pb::AuthUserChangePasswordResponse { header }))

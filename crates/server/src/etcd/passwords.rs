@@ -1,5 +1,6 @@
-//! Hashes and compares passwords with bcrypt. Each costs as much as a thousand puts, so they run on
-//! threads of their own, a few at a time.
+//! Hashes and compares passwords with bcrypt. Each costs as much as a thousand puts, so they are
+//! admitted like range reads. etcd's clients log in for each stream of keep-alives, so one user's
+//! logins must not hold up another's.
 //!
 //! A password in clear text never leaves this process, and is never logged.
 
@@ -7,11 +8,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use quorate_coord::kv::Secret;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use quorate_types::Principal;
 use tonic::Status;
 
-/// Requests that may wait for their turn. Further ones are refused at once.
-const WAITING_MAX: usize = 256;
+use super::errors;
+use crate::admission::Admission;
 
 /// bcrypt ignores the rest of a longer password.
 const PASSWORD_BYTES_MAX: usize = 72;
@@ -20,21 +21,18 @@ const PASSWORD_BYTES_MAX: usize = 72;
 pub(super) struct Passwords {
     cost: u32,
     token_ttl: Duration,
-    turns: Arc<Semaphore>,
-    waiting: Arc<Semaphore>,
+    admission: Arc<Admission>,
     /// Compared with the password of an unknown user, so that the time taken does not reveal which
     /// users exist.
     nobody: Arc<OnceLock<Secret>>,
 }
 
 impl Passwords {
-    pub(super) fn new(cost: u32, token_ttl: Duration) -> Self {
-        let processors = std::thread::available_parallelism().map_or(1, |n| n.get());
+    pub(super) fn new(cost: u32, token_ttl: Duration, admission: Arc<Admission>) -> Self {
         Self {
             cost,
             token_ttl,
-            turns: Arc::new(Semaphore::new(processors.div_ceil(2))),
-            waiting: Arc::new(Semaphore::new(WAITING_MAX)),
+            admission,
             nobody: Arc::default(),
         }
     }
@@ -47,24 +45,25 @@ impl Passwords {
     ///
     /// # Errors
     /// The password is too long, or too many requests wait.
-    pub(super) async fn hash(&self, password: String) -> Result<Secret, Status> {
+    pub(super) async fn hash(&self, user: &str, password: String) -> Result<Secret, Status> {
         if password.len() > PASSWORD_BYTES_MAX {
             return Err(Status::invalid_argument(format!(
                 "bcrypt: password length exceeds {PASSWORD_BYTES_MAX} bytes"
             )));
         }
         let cost = self.cost;
-        self.aside(move || hash(&password, cost)).await
+        self.aside(user, move || hash(&password, cost)).await
     }
 
     /// Whether the password has the stored hash; false for `None`.
     pub(super) async fn matches(
         &self,
+        user: &str,
         password: String,
         stored: Option<Secret>,
     ) -> Result<bool, Status> {
         let (cost, nobody) = (self.cost, Arc::clone(&self.nobody));
-        self.aside(move || {
+        self.aside(user, move || {
             let is_somebody = stored.is_some();
             let stored = stored.unwrap_or_else(|| nobody.get_or_init(|| hash("", cost)).clone());
             let matches = std::str::from_utf8(stored.as_bytes())
@@ -76,18 +75,17 @@ impl Passwords {
 
     async fn aside<T: Send + 'static>(
         &self,
+        user: &str,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Status> {
-        let _place = self
-            .waiting
-            .try_acquire()
-            .map_err(|_| Status::resource_exhausted("etcdserver: too many requests"))?;
-        let turn: OwnedSemaphorePermit = Arc::clone(&self.turns)
-            .acquire_owned()
+        let user = Principal::new(user).unwrap_or_else(|_| crate::tls::anonymous());
+        let seat = self
+            .admission
+            .admit_read(&user)
             .await
-            .expect("the semaphore is never closed");
+            .map_err(errors::of_refusal)?;
         let done = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
+            let _seat = seat;
             work()
         });
         done.await
@@ -102,24 +100,47 @@ fn hash(password: &str, cost: u32) -> Secret {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
+    use crate::admission::memory::Memory;
+    use crate::metrics::Metrics;
+
+    fn start() -> Passwords {
+        let admission = Admission::new(Arc::new(Metrics::new("1")), Memory::with_limit(None));
+        Passwords::new(4, Duration::ZERO, Arc::new(admission))
+    }
+
+    #[tokio::test]
+    async fn a_login_passes_the_flood_of_another_user() {
+        let passwords = start();
+        let login = |user| passwords.matches(user, String::new(), None);
+        let flood = futures_util::future::join_all((0..1_000).map(|_| login("batch")));
+        let mut flood = std::pin::pin!(tokio::task::unconstrained(flood));
+        assert!((&mut flood).now_or_never().is_none());
+        tokio::select! {
+            biased;
+            _ = flood => panic!("the flood went first"),
+            quiet = login("app") => assert!(quiet.is_ok()),
+        }
+    }
 
     #[tokio::test]
     async fn a_password_of_which_only_a_part_would_count_is_refused() {
-        let passwords = Passwords::new(4, Duration::ZERO);
+        let passwords = start();
         let longest = "x".repeat(PASSWORD_BYTES_MAX);
-        assert!(passwords.hash(longest.clone()).await.is_ok());
-        let refused = passwords.hash(longest + "y").await.unwrap_err();
+        assert!(passwords.hash("u", longest.clone()).await.is_ok());
+        let refused = passwords.hash("u", longest + "y").await.unwrap_err();
         assert_eq!(refused.code(), tonic::Code::InvalidArgument);
     }
 
     #[tokio::test]
     async fn a_password_matches_its_own_hash_only() {
-        let passwords = Passwords::new(4, Duration::ZERO);
-        let hash = passwords.hash("secret".to_owned()).await.unwrap();
+        let passwords = start();
+        let hash = passwords.hash("u", "secret".to_owned()).await.unwrap();
         let matches = async |password: &str, stored: Option<&Secret>| {
             passwords
-                .matches(password.to_owned(), stored.cloned())
+                .matches("u", password.to_owned(), stored.cloned())
                 .await
                 .unwrap()
         };

@@ -9,8 +9,6 @@ use hyper_util::server::conn::auto;
 use rustix::process::{Resource, getrlimit};
 
 const CONNECTIONS_MAX: u64 = 16_384;
-/// Connections that are accepted even if memory is nearly used up.
-pub(super) const CONNECTIONS_ASSURED: usize = 256;
 /// Connections on the separate port for probes.
 pub(crate) const PROBE_CONNECTIONS_MAX: usize = 32;
 /// File descriptors that clients cannot take: for the log, snapshots, peers and probes.

@@ -193,7 +193,7 @@ impl HttpBody for Upload {
         let polled = Pin::new(&mut self.body).poll_frame(cx);
         match (&polled, &mut self.deadline) {
             (Poll::Ready(Some(Ok(frame))), _) => {
-                self.count(frame.data_ref().map_or(&[], |it| it))?
+                self.count(frame.data_ref().map_or(&[], |it| it))?;
             }
             (Poll::Pending, Some(deadline)) => {
                 ready!(deadline.as_mut().poll(cx));

@@ -79,7 +79,7 @@ impl Iterator for Pieces {
                     true => self.segments = segments(&event),
                     // Only events that other watches get too are worth a cached copy.
                     false if Arc::strong_count(&event) == 1 => {
-                        piece.extend_from_slice(&encode(&event))
+                        piece.extend_from_slice(&encode(&event));
                     }
                     false => piece.extend_from_slice(event.encoded(encode)),
                 }
