@@ -707,6 +707,10 @@ fn only_replica_is_replaced_after_its_host_is_lost() {
         set.start_agent(n);
     }
     set.run(&["add", "db", "n2"]).ok();
+    // The lost host counts as healthy until its session ends, and the new one once it is in sync.
+    eventually("the set can do without it", || {
+        (set.run(&["remove", "db", "n1", "--dry-run"]).code == 0).then_some(())
+    });
     set.run(&["remove", "db", "n1"]).ok();
     set.wait_well();
     assert_eq!(set.redis(2, &["get", "first"]), "1");
