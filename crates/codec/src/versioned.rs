@@ -3,16 +3,18 @@
 //! The version follows from the feature level that the content needs. So until a cluster's level is
 //! raised, nothing is written or sent that its older members cannot read (protocol, section 8).
 
-use std::io::{BufWriter, Write};
+use std::io::{BufWriter, Read, Write};
 use std::ops::RangeInclusive;
 
+use postcard::de_flavors::Flavor;
 use quorate_consensus::{Entry, SnapshotMeta};
 use quorate_coord::{Envelope, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, State, format_of};
 use quorate_replica::{PeerMessage, level_of};
 use quorate_types::FeatureLevel;
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::CodecError;
+use crate::streamed::Streamed;
 
 /// The versions of entries, snapshots and peer messages.
 const FORMATS: RangeInclusive<u8> = format_of(FEATURE_LEVEL_FIRST)..=format_of(FEATURE_LEVEL_MAX);
@@ -36,19 +38,28 @@ pub(crate) fn encode_handshake<T: Serialize>(value: &T) -> Vec<u8> {
     encode_as(HANDSHAKE_FORMAT, value)
 }
 
+fn check_format(
+    formats: RangeInclusive<u8>,
+    what: &'static str,
+    found: u8,
+) -> Result<(), CodecError> {
+    match formats.contains(&found) {
+        true => Ok(()),
+        false => Err(CodecError::Version {
+            what,
+            found,
+            supported: *formats.end(),
+        }),
+    }
+}
+
 fn decode_as<T: DeserializeOwned>(
     formats: RangeInclusive<u8>,
     what: &'static str,
     bytes: &[u8],
 ) -> Result<T, CodecError> {
     let (&found, body) = bytes.split_first().ok_or(CodecError::Empty { what })?;
-    if !formats.contains(&found) {
-        return Err(CodecError::Version {
-            what,
-            found,
-            supported: *formats.end(),
-        });
-    }
+    check_format(formats, what, found)?;
     let (value, rest) =
         postcard::take_from_bytes(body).map_err(|source| CodecError::Malformed { what, source })?;
     match rest.len() {
@@ -135,6 +146,24 @@ pub fn write_snapshot(
 ///
 /// # Errors
 /// [`CodecError`]: the snapshot is damaged or from a newer release; fetch another, or do not start.
-pub fn decode_snapshot(bytes: &[u8]) -> Result<(SnapshotMeta, State), CodecError> {
-    decode_as(FORMATS, "snapshot", bytes)
+pub fn decode_snapshot(mut bytes: &[u8]) -> Result<(SnapshotMeta, State), CodecError> {
+    read_snapshot(&mut bytes)
+}
+
+/// Decodes a snapshot piece by piece, so that only its state takes memory.
+///
+/// # Errors
+/// Those of [`decode_snapshot`]. A reader that fails counts as one that has ended.
+pub fn read_snapshot(from: &mut dyn Read) -> Result<(SnapshotMeta, State), CodecError> {
+    let what = "snapshot";
+    let malformed = |source| CodecError::Malformed { what, source };
+    let mut from = Streamed::new(from);
+    let found = from.pop().map_err(|_| CodecError::Empty { what })?;
+    check_format(FORMATS, what, found)?;
+    let mut decoder = postcard::Deserializer::from_flavor(from);
+    let snapshot = Deserialize::deserialize(&mut decoder).map_err(malformed)?;
+    match decoder.finalize().map_err(malformed)? as usize {
+        0 => Ok(snapshot),
+        count => Err(CodecError::Trailing { what, count }),
+    }
 }

@@ -29,6 +29,9 @@ pub enum StopReason {
     /// Applying a log entry panicked: a bug in Quorate, which may stop every server at each start.
     #[error("applying {0} panicked")]
     ApplyPanicked(EntryLabel),
+    /// A received snapshot is stored, and the next start loads it. `quorate server` restarts itself.
+    #[error("a received snapshot does not fit into memory beside the old state")]
+    Reload,
 }
 
 impl StopReason {
@@ -53,6 +56,7 @@ impl StopReason {
             Self::ApplyPanicked(_) => Some(
                 "keep the data directory and report this bug; if most servers stop at this entry, start a fixed release, or drop the entry with `quorate recover --stop-before INDEX`: see docs/operating/apply-panic.md",
             ),
+            Self::Reload => Some("a restart loads the snapshot alone"),
             Self::Asked | Self::Panicked { .. } => None,
         }
     }

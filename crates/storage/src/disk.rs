@@ -53,6 +53,16 @@ pub trait DiskFile: Send {
     /// Any I/O error.
     fn read_device(&mut self) -> io::Result<Vec<u8>>;
 
+    /// Like [`read_device`](Self::read_device), for up to `len` bytes from an offset that is a
+    /// multiple of 64 KiB.
+    ///
+    /// # Errors
+    /// Any I/O error.
+    fn read_device_at(&mut self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
+        let whole = self.read_device()?.into_iter();
+        Ok(whole.skip(offset as usize).take(len).collect())
+    }
+
     /// Makes the file's bytes and size durable.
     ///
     /// # Errors
@@ -214,7 +224,14 @@ impl Disk for OsDisk {
     fn create(&self, name: &str) -> io::Result<OsFile> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(true);
-        Ok(OsFile(options.open(self.dir.path.join(name))?))
+        let path = self.dir.path.join(name);
+        let file = options.open(&path)?;
+        if rustix::process::geteuid().is_root() {
+            // The directory's user must be able to open it. Some file systems refuse this.
+            let owner = rustix::fs::fstat(&self.dir.fd)?;
+            std::os::unix::fs::lchown(path, Some(owner.st_uid), None).ok();
+        }
+        Ok(OsFile(file))
     }
 
     fn open(&self, name: &str) -> io::Result<OsFile> {
@@ -265,23 +282,23 @@ const BLOCK_BYTES_MAX: usize = 64 << 10;
 /// Bytes per read, enough for the device to work on several requests.
 const PIECE_BYTES: usize = 8 << 20;
 
-/// Reads the first `size` bytes of a file with O_DIRECT. `InvalidInput`: the file system lacks it.
-fn read_direct(file: &File, size: usize) -> io::Result<Vec<u8>> {
+/// Reads `size` bytes of a file with O_DIRECT. `InvalidInput`: the file system lacks it.
+fn read_direct(file: &File, offset: u64, size: usize) -> io::Result<Vec<u8>> {
     let flags = rustix::fs::fcntl_getfl(file)?;
     rustix::fs::fcntl_setfl(file, flags | OFlags::DIRECT)?;
-    let read = read_aligned(file, size);
+    let read = read_aligned(file, offset, size);
     rustix::fs::fcntl_setfl(file, flags)?;
     read
 }
 
-fn read_aligned(file: &File, size: usize) -> io::Result<Vec<u8>> {
+fn read_aligned(file: &File, offset: u64, size: usize) -> io::Result<Vec<u8>> {
     let piece_bytes = size.next_multiple_of(BLOCK_BYTES_MAX).min(PIECE_BYTES);
     let mut memory = vec![0; piece_bytes + BLOCK_BYTES_MAX];
     let aligned = memory.as_ptr().align_offset(BLOCK_BYTES_MAX);
     let piece = &mut memory[aligned..aligned + piece_bytes];
     let mut bytes = Vec::with_capacity(size);
     while bytes.len() < size {
-        match file.read_at(piece, bytes.len() as u64) {
+        match file.read_at(piece, offset + bytes.len() as u64) {
             Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(read) => bytes.extend_from_slice(&piece[..read]),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -326,12 +343,16 @@ impl DiskFile for OsFile {
     }
 
     fn read_device(&mut self) -> io::Result<Vec<u8>> {
+        self.read_device_at(0, usize::MAX)
+    }
+
+    fn read_device_at(&mut self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         // Do both, since each has gaps: mapped pages stay cached, and ext4 with `data=journal`
         // accepts O_DIRECT but reads from the cache.
         self.forget_cached().ok();
-        let size = usize::try_from(self.size()?).expect("a file fits the address space");
-        match read_direct(&self.0, size) {
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => self.read_at(0, size),
+        let size = self.size()?.saturating_sub(offset).min(len as u64) as usize;
+        match read_direct(&self.0, offset, size) {
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => self.read_at(offset, size),
             done => done,
         }
     }

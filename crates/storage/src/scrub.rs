@@ -57,7 +57,10 @@ enum Item {
 struct Reading<F> {
     item: Item,
     file: F,
+    offset: u64,
+    /// A segment is checked as a whole, a snapshot piece by piece.
     bytes: Vec<u8>,
+    checksum: snapshot_file::Checksum,
 }
 
 impl<D: Disk> Scrub<D> {
@@ -109,7 +112,9 @@ impl<D: Disk> Scrub<D> {
                 Ok(file) => Some(Reading {
                     item,
                     file,
+                    offset: 0,
                     bytes: Vec::new(),
+                    checksum: snapshot_file::Checksum::default(),
                 }),
                 // The file was removed since the pass started. Segments are removed from the front,
                 // so start the log again with the next one.
@@ -123,21 +128,28 @@ impl<D: Disk> Scrub<D> {
             };
         }
         let reading = self.reading.as_mut().expect("it was just opened");
-        let (item, at) = (reading.item, reading.bytes.len());
+        let (item, at) = (reading.item, reading.offset);
         // An unreadable sector is lost, just like a wrong one.
-        let piece = match reading.file.read_at(at as u64, bytes_max) {
+        let piece = match reading.file.read_at(at, bytes_max) {
             Ok(piece) => piece,
             Err(error) => {
                 return Err(self.damage(item, StorageError::io("read", &item.name(), error)));
             }
         };
         let read = piece.len();
-        reading.bytes.extend(piece);
+        reading.offset += read as u64;
+        match item {
+            Item::Segment(_) => reading.bytes.extend(piece),
+            Item::Snapshot { .. } => reading.checksum.update(&piece),
+        }
         if read == bytes_max {
             return Ok(Some(read));
         }
         let Reading {
-            mut file, bytes, ..
+            mut file,
+            bytes,
+            checksum,
+            ..
         } = self.reading.take().expect("it is being read");
         let checked = match item {
             Item::Segment(number) => {
@@ -145,7 +157,7 @@ impl<D: Disk> Scrub<D> {
                 let again = is_newest.then_some(|head| file.read_at(0, head));
                 segment::check_in_use(number, &bytes, &mut self.replay, again)
             }
-            Item::Snapshot { meta, .. } => snapshot_file::check_file(meta, &bytes),
+            Item::Snapshot { meta, .. } => checksum.check(meta),
         };
         match checked {
             Ok(()) => Ok(Some(read)),

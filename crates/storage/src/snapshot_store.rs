@@ -7,13 +7,13 @@
 //! So a file with its final name was complete once, and a wrong checksum means that it is rotten,
 //! not torn. Peers transfer the file as it is, checksum included.
 
-use std::io::Write;
+use std::io::{Read, Write};
 
 use quorate_types::{LogIndex, Term};
 
 use crate::StorageError;
-use crate::disk::{Disk, DiskFile, read_durable};
-use crate::snapshot_file::{Bad, FORMAT, HEADER, encode_header, pack, unpack};
+use crate::disk::{Disk, DiskFile};
+use crate::snapshot_file::{Bad, FORMAT, HEADER, pack, unpack};
 
 /// Two, so that a transfer of the older one can finish, and one is left if the newest rots.
 const KEPT: usize = 2;
@@ -91,7 +91,7 @@ impl<D: Disk> SnapshotStore<D> {
     }
 
     /// Like [`save`](Self::save), for a snapshot that `write` writes piece by piece, so that it is
-    /// only in memory compressed. Returns its uncompressed size.
+    /// never in memory as a whole. Returns its uncompressed size.
     ///
     /// # Errors
     /// Those of [`save`](Self::save).
@@ -101,41 +101,29 @@ impl<D: Disk> SnapshotStore<D> {
         write: impl FnOnce(&mut dyn Write) -> std::io::Result<()>,
     ) -> Result<u64, StorageError> {
         self.check_usable()?;
-        let (packed, plain_bytes) = pack(self.plain_bytes_max, write)
-            .map_err(|e| StorageError::io("compress", &file_name(meta), e))?;
-        if plain_bytes > self.plain_bytes_max {
-            return Err(StorageError::SnapshotTooLarge {
-                bytes: plain_bytes,
-                bytes_max: self.plain_bytes_max,
-            });
-        }
-        let result = self.save_aside(meta, plain_bytes, &packed);
-        self.settle(result)?;
-        Ok(plain_bytes)
+        let result = self.save_aside(meta, write);
+        self.settle(result)
     }
 
     fn save_aside(
         &self,
         meta: SnapshotMeta,
-        plain_bytes: u64,
-        packed: &[u8],
-    ) -> Result<(), StorageError> {
-        let name = file_name(meta);
+        write: impl FnOnce(&mut dyn Write) -> std::io::Result<()>,
+    ) -> Result<u64, StorageError> {
+        let (name, bytes_max) = (file_name(meta), self.plain_bytes_max);
         let aside = format!("{name}.tmp");
-        let header = encode_header(meta, plain_bytes, packed);
         let mut file = self
             .disk
             .create(&aside)
             .map_err(|e| StorageError::io("create", &aside, e))?;
-        let written = file
-            .write_at(0, &header)
-            .and_then(|()| file.write_at(HEADER as u64, packed));
-        if let Err(error) = written {
-            // Frees the space. If that fails too, the next start does it.
-            self.disk.remove(&aside).ok();
-            return Err(StorageError::io("write", &aside, error));
-        }
-        self.publish(&mut file, &aside, &name)
+        let error = match pack(meta, &mut file, bytes_max, write) {
+            Ok(bytes) if bytes > bytes_max => StorageError::SnapshotTooLarge { bytes, bytes_max },
+            Ok(bytes) => return self.publish(&mut file, &aside, &name).map(|()| bytes),
+            Err(error) => StorageError::io("write", &aside, error),
+        };
+        // Frees the space. If that fails too, the next start does it.
+        self.disk.remove(&aside).ok();
+        Err(error)
     }
 
     fn publish(&self, file: &mut D::File, aside: &str, name: &str) -> Result<(), StorageError> {
@@ -191,6 +179,18 @@ impl<D: Disk> SnapshotStore<D> {
         &self,
         purged: LogIndex,
     ) -> Result<Option<(SnapshotMeta, Vec<u8>)>, StorageError> {
+        self.decode_covering(purged, read_all)
+    }
+
+    /// Like [`load_covering`](Self::load_covering), but streams the snapshot to `decode`.
+    ///
+    /// # Errors
+    /// Those of [`load_covering`](Self::load_covering).
+    pub fn decode_covering<T>(
+        &self,
+        purged: LogIndex,
+        decode: impl Fn(&mut dyn Read) -> T,
+    ) -> Result<Option<(SnapshotMeta, T)>, StorageError> {
         let mut first_error = None;
         for meta in self
             .metas()?
@@ -198,8 +198,8 @@ impl<D: Disk> SnapshotStore<D> {
             .rev()
             .take_while(|meta| meta.index >= purged)
         {
-            match self.load(meta) {
-                Ok(bytes) => return Ok(Some((meta, bytes))),
+            match self.decode(meta, &decode) {
+                Ok(decoded) => return Ok(Some((meta, decoded))),
                 Err(error @ StorageError::Rotten { .. }) => {
                     first_error = first_error.or(Some(error));
                 }
@@ -240,11 +240,29 @@ impl<D: Disk> SnapshotStore<D> {
     /// [`StorageError::SnapshotUnknown`] if there is none; [`StorageError::Rotten`] if it is
     /// damaged.
     pub fn load(&self, meta: SnapshotMeta) -> Result<Vec<u8>, StorageError> {
-        let name = file_name(meta);
-        let bytes = read_durable(&mut self.open_file(meta)?, &name)?;
-        unpack(meta, &bytes, self.plain_bytes_max).map_err(|bad| match bad {
+        self.decode(meta, read_all)
+    }
+
+    /// Like [`load`](Self::load), but streams the snapshot to `decode`.
+    ///
+    /// # Errors
+    /// Those of [`load`](Self::load).
+    pub fn decode<T>(
+        &self,
+        meta: SnapshotMeta,
+        decode: impl FnOnce(&mut dyn Read) -> T,
+    ) -> Result<T, StorageError> {
+        let (name, mut file) = (file_name(meta), self.open_file(meta)?);
+        // Past the cache, for the reasons of `disk::read_durable`.
+        file.sync().map_err(|e| StorageError::sync(&name, e))?;
+        let read_at = |offset, len| file.read_device_at(offset, len);
+        unpack(meta, read_at, self.plain_bytes_max, decode).map_err(|bad| self.error_of(bad, &name))
+    }
+
+    fn error_of(&self, bad: Bad, name: &str) -> StorageError {
+        match bad {
             Bad::Format(found) => StorageError::NewerFormat {
-                file: name.clone(),
+                file: name.to_owned(),
                 found,
                 supported: FORMAT,
             },
@@ -252,8 +270,9 @@ impl<D: Disk> SnapshotStore<D> {
                 bytes,
                 bytes_max: self.plain_bytes_max,
             },
-            Bad::Damaged(offset, what) => StorageError::rotten(&name, offset, what),
-        })
+            Bad::Damaged(offset, what) => StorageError::rotten(name, offset, what),
+            Bad::Unreadable(error) => StorageError::io("read", name, error),
+        }
     }
 
     /// Reads part of a snapshot's *file*, as peers transfer it. Also returns the file's size.
@@ -372,6 +391,18 @@ impl<D: Disk> SnapshotStore<D> {
     /// [`StorageError::SnapshotTooLarge`], [`StorageError::NewerFormat`]: it was discarded; start
     /// again, or use another sender. Any other: stop the process.
     pub fn finish_incoming(&mut self, meta: SnapshotMeta) -> Result<Vec<u8>, StorageError> {
+        self.finish_incoming_with(meta, read_all)
+    }
+
+    /// Like [`finish_incoming`](Self::finish_incoming), but streams the snapshot to `decode`.
+    ///
+    /// # Errors
+    /// Those of [`finish_incoming`](Self::finish_incoming).
+    pub fn finish_incoming_with<T>(
+        &mut self,
+        meta: SnapshotMeta,
+        decode: impl FnOnce(&mut dyn Read) -> T,
+    ) -> Result<T, StorageError> {
         self.check_usable()?;
         let Some(mut incoming) = self.incoming.take_if(|incoming| incoming.meta == meta) else {
             return Err(StorageError::SnapshotUnknown {
@@ -380,7 +411,14 @@ impl<D: Disk> SnapshotStore<D> {
             });
         };
         let aside = incoming_name(meta);
-        let result = self.check_incoming(&mut incoming);
+        // Read it back, to check what was written.
+        let read_at = |offset, len| incoming.file.read_at(offset, len);
+        let result = unpack(meta, read_at, self.plain_bytes_max, decode).map_err(|bad| match bad {
+            Bad::Damaged(_, what) => StorageError::IncomingRotten {
+                what: what.to_owned(),
+            },
+            bad => self.error_of(bad, &aside),
+        });
         if result.is_err() {
             self.disk
                 .remove(&aside)
@@ -390,30 +428,6 @@ impl<D: Disk> SnapshotStore<D> {
         let published = self.publish(&mut incoming.file, &aside, &file_name(meta));
         self.settle(published)?;
         result
-    }
-
-    fn check_incoming(&self, incoming: &mut Incoming<D::File>) -> Result<Vec<u8>, StorageError> {
-        let name = incoming_name(incoming.meta);
-        let len = usize::try_from(incoming.received).expect("a snapshot fits the address space");
-        // Read it back, to check what was written.
-        let bytes = incoming
-            .file
-            .read_at(0, len)
-            .map_err(|e| StorageError::io("read", &name, e))?;
-        unpack(incoming.meta, &bytes, self.plain_bytes_max).map_err(|bad| match bad {
-            Bad::Format(found) => StorageError::NewerFormat {
-                file: name.clone(),
-                found,
-                supported: FORMAT,
-            },
-            Bad::TooLarge(bytes) => StorageError::SnapshotTooLarge {
-                bytes,
-                bytes_max: self.plain_bytes_max,
-            },
-            Bad::Damaged(_, what) => StorageError::IncomingRotten {
-                what: what.to_owned(),
-            },
-        })
     }
 
     /// Discards the snapshot that is being received, if any.
@@ -438,13 +452,20 @@ impl<D: Disk> SnapshotStore<D> {
         }
     }
 
-    /// A full disk leaves the older snapshots unchanged. After any other failure their state is
+    /// A lack of room leaves the older snapshots unchanged. After any other failure their state is
     /// unknown.
-    fn settle(&mut self, result: Result<(), StorageError>) -> Result<(), StorageError> {
-        self.is_poisoned =
-            matches!(&result, Err(error) if !matches!(error, StorageError::Full { .. }));
+    fn settle<T>(&mut self, result: Result<T, StorageError>) -> Result<T, StorageError> {
+        use StorageError::{Full, SnapshotTooLarge};
+        self.is_poisoned = !matches!(result, Ok(_) | Err(Full { .. } | SnapshotTooLarge { .. }));
         result
     }
+}
+
+fn read_all(from: &mut dyn Read) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    // `unpack` reports a snapshot that cannot be read to its end.
+    from.read_to_end(&mut bytes).ok();
+    bytes
 }
 
 fn list<D: Disk>(disk: &D) -> Result<Vec<String>, StorageError> {
@@ -682,6 +703,33 @@ mod tests {
             transfer(&from, &mut to, meta(10), |_, _| {}).unwrap(),
             image(10, 5_000)
         );
+    }
+
+    fn encode_header(meta: SnapshotMeta, plain_bytes: u64, packed: &[u8]) -> Vec<u8> {
+        let fields = crate::snapshot_file::encode_fields(meta, plain_bytes, packed.len() as u64);
+        let hash = blake3::hash(&[&fields, packed].concat());
+        [&fields[..], hash.as_bytes()].concat()
+    }
+
+    #[test]
+    fn a_file_of_several_pieces_keeps_its_format_and_shows_damage_in_the_last() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut store = SnapshotStore::open(OsDisk::open(folder.path()).unwrap()).unwrap();
+        let mut noise = vec![0; 9_000_000];
+        blake3::Hasher::new().finalize_xof().fill(&mut noise);
+        let write = |to: &mut dyn Write| noise.chunks(5_000).try_for_each(|it| to.write_all(it));
+        assert_eq!(store.save_written(meta(1), write).unwrap(), 9_000_000);
+        assert!(store.load(meta(1)).unwrap() == noise);
+        let path = folder.path().join(file_name(meta(1)));
+        let mut file = std::fs::read(&path).unwrap();
+        assert_eq!(
+            file[..HEADER],
+            encode_header(meta(1), 9_000_000, &file[HEADER..])
+        );
+        file[8_900_000] ^= 1;
+        std::fs::write(&path, file).unwrap();
+        let decoded = store.decode(meta(1), |_| panic!("damage must not reach the decoder"));
+        assert!(matches!(decoded, Err::<(), _>(StorageError::Rotten { .. })));
     }
 
     #[test]

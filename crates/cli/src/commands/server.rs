@@ -1,9 +1,11 @@
 //! `quorate server`: runs one server. Flags override the environment, which overrides the file.
 
 use std::io::IsTerminal;
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use futures_util::FutureExt;
 use quorate_server::config::{SnapshotFile, TimingFile, TlsFile};
 use quorate_server::{ConfigFile, RunningServer, Server, ServerConfig, StopReason};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -152,7 +154,9 @@ impl ServerArgs {
             output::print(&toml::to_string(&ConfigFile::from(&config))?)?;
             return Ok(0);
         }
-        let _log = start_logging(&config.log_filter)?;
+        let log = start_logging(&config.log_filter)?;
+        // Read early: the link is of no use once an upgrade has replaced the file.
+        let program = std::env::current_exe();
         let files = getrlimit(Resource::Nofile);
         let current = files.maximum;
         if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, ..files }) {
@@ -185,6 +189,13 @@ impl ServerArgs {
             () = refreshing => Ok(0),
         };
         server.leave().await;
+        if matches!(server.wait().now_or_never(), Some(StopReason::Reload)) {
+            tracing::info!("restarting in place, to load the snapshot");
+            drop(log);
+            let mut command = std::process::Command::new(program.context("restart the server")?);
+            let error = command.args(std::env::args_os().skip(1)).exec();
+            return Err(error).context("restart the server");
+        }
         tracing::info!("stopped");
         // The process ends now. Freeing a large state takes seconds of processor time, which
         // servers on the same machine may need.

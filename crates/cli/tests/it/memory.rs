@@ -9,8 +9,9 @@ use futures_util::future::join_all;
 use prost::Message;
 use quorate_client::{Client, ClientOptions};
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb};
+use rustix::process::Signal;
 
-use crate::harness::{Cluster, Process};
+use crate::harness::{Cluster, Process, eventually};
 
 const LIMIT_MIB: usize = 400;
 const VALUE_BYTES: usize = 1 << 20;
@@ -20,7 +21,7 @@ struct Limited {
     server: Process,
     client: Client,
     address: String,
-    _cluster: Cluster,
+    cluster: Cluster,
 }
 
 impl Limited {
@@ -42,7 +43,13 @@ impl Limited {
         }
         let mut cluster = Cluster::prepare();
         let plain = cluster.server_command(0);
-        let server = Process::spawn(limited().arg(plain.get_program()).args(plain.get_args()));
+        let log = std::fs::File::create(cluster.log_path(0)).unwrap();
+        let server = Process::spawn(
+            limited()
+                .arg(plain.get_program())
+                .args(plain.get_args())
+                .stderr(log),
+        );
         (1..3).for_each(|it| cluster.start_server(it));
         cluster.wait_ready();
         let client = Client::lazy([cluster.endpoint(0)], ClientOptions::default()).unwrap();
@@ -51,12 +58,16 @@ impl Limited {
             server,
             client,
             address: cluster.endpoint(0).replace("http://", ""),
-            _cluster: cluster,
+            cluster,
         })
     }
 
     async fn assert_well(&self) {
         self.client.kv().put("quiet", "1").await.unwrap();
+        self.assert_within_limit();
+    }
+
+    fn assert_within_limit(&self) {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.server.id())).unwrap();
         let mut words = status.split_whitespace().skip_while(|it| *it != "VmHWM:");
         let peak_kib: usize = words.nth(1).unwrap().parse().unwrap();
@@ -137,4 +148,39 @@ async fn the_gateway_refuses_an_upload_that_does_not_fit_and_says_when_to_retry(
         "{head}"
     );
     limited.assert_well().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_restarts_in_place_for_a_snapshot_that_fits_only_alone() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let other = Client::lazy([limited.cluster.endpoint(1)], ClientOptions::default()).unwrap();
+    let fill = async |keys: std::ops::Range<usize>| {
+        for key in keys {
+            // A put may be lost in an election.
+            let put = async || {
+                other
+                    .kv()
+                    .put(format!("k{key}"), vec![1; VALUE_BYTES])
+                    .await
+            };
+            assert!(put().await.is_ok() || put().await.is_ok());
+        }
+    };
+    fill(0..130).await;
+    limited.assert_well().await;
+    limited.server.signal(Signal::STOP);
+    fill(130..230).await;
+    limited.server.signal(Signal::CONT);
+    eventually("the server restarts", || {
+        let log = std::fs::read_to_string(limited.cluster.log_path(0)).unwrap();
+        log.contains("restarting in place").then_some(())
+    });
+    let read = ["--endpoints", &limited.address, "kv", "get", "quiet"];
+    eventually("it has caught up", || {
+        let output = crate::harness::quorate().args(read).output().unwrap();
+        output.status.success().then_some(())
+    });
+    limited.assert_within_limit();
 }

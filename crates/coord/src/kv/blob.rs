@@ -98,7 +98,7 @@ impl<'de> Visitor<'de> for BlobVisitor {
 
 impl<'de> Deserialize<'de> for Blob {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_bytes(BlobVisitor)
+        from.deserialize_byte_buf(BlobVisitor)
     }
 }
 

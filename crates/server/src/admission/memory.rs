@@ -1,5 +1,6 @@
 //! The memory limit of this process's cgroup, and how near the process is to it.
 
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -109,6 +110,43 @@ impl Memory {
             used >> 20,
             limit >> 20
         ))
+    }
+}
+
+/// A reader that fails once the process's memory is exhausted.
+pub(crate) struct WithinMemory<'a> {
+    reader: &'a mut dyn Read,
+    memory: Memory,
+    unchecked_bytes: usize,
+}
+
+impl<'a> WithinMemory<'a> {
+    const CHECK_BYTES: usize = 256 << 10;
+
+    pub(crate) fn new(reader: &'a mut dyn Read) -> Self {
+        Self {
+            reader,
+            memory: Memory::with_limit(cgroup_limit()),
+            unchecked_bytes: 0,
+        }
+    }
+
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.memory.pressure() == Pressure::Exhausted
+    }
+}
+
+impl Read for WithinMemory<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.unchecked_bytes >= Self::CHECK_BYTES {
+            self.unchecked_bytes = 0;
+            self.memory
+                .note(crate::metrics::resident_bytes().unwrap_or(0));
+        }
+        if self.is_exhausted() {
+            return Err(io::ErrorKind::OutOfMemory.into());
+        }
+        (self.reader.read(buffer)).inspect(|read| self.unchecked_bytes += read)
     }
 }
 

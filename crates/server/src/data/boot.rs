@@ -219,7 +219,8 @@ pub(crate) fn load_snapshot(
     snapshots: &SnapshotStore<OsDisk>,
     recovered: &Recovered,
 ) -> Result<(SnapshotMeta, State), BootError> {
-    let Some((stored, bytes)) = snapshots.load_covering(recovered.purged.0)? else {
+    let newest = snapshots.decode_covering(recovered.purged.0, quorate_codec::read_snapshot)?;
+    let Some((stored, decoded)) = newest else {
         // Nothing was ever purged: the log starts with the cluster, and the cluster id guarantees
         // that this is the founding configuration.
         assert_eq!(
@@ -234,11 +235,10 @@ pub(crate) fn load_snapshot(
         return Ok((meta, State::new()));
     };
     let what = || format!("the snapshot at entry {}", stored.index);
-    let (meta, state) =
-        quorate_codec::decode_snapshot(&bytes).map_err(|source| BootError::Undecodable {
-            what: what(),
-            source,
-        })?;
+    let (meta, state) = decoded.map_err(|source| BootError::Undecodable {
+        what: what(),
+        source,
+    })?;
     if meta.last
         != (LogPosition {
             term: stored.term,

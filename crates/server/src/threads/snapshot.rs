@@ -1,7 +1,7 @@
 //! The thread that encodes, saves, reads and receives snapshots, and computes digests of states, so
 //! that the step thread need not.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Instant;
@@ -12,6 +12,7 @@ use quorate_replica::{Input, PeerMessage, StateDigest};
 use quorate_storage::{OsDisk, SnapshotStore, StorageError};
 use quorate_types::{LogIndex, ReplicaId, Term};
 
+use crate::admission::memory::WithinMemory;
 use crate::metrics::Metrics;
 use crate::peer::Peers;
 use crate::stop::{ErrorChain, Stop, StopReason};
@@ -194,6 +195,10 @@ impl SnapshotWorker {
                 self.inbox.push(Input::SnapshotBroken { meta });
                 Ok(())
             }
+            Err(ChunkError::NoMemory) => {
+                self.stop.leave(StopReason::Reload);
+                Ok(())
+            }
             Err(ChunkError::Disk(error)) => Err(error),
         }
     }
@@ -212,9 +217,9 @@ impl SnapshotWorker {
         if offset + data.len() as u64 != total {
             return Ok(None);
         }
-        let bytes = self.store.finish_incoming(stored(meta))?;
-        let (found, state) = quorate_codec::decode_snapshot(&bytes)
-            .map_err(|e| ChunkError::Broken(ErrorChain(&e).to_string()))?;
+        // Stored before it is decoded, so that a restart finds it if the memory runs out.
+        self.store.finish_incoming_with(stored(meta), |_| ())?;
+        let (found, state) = self.store.decode(stored(meta), decode_within_memory)??;
         if found != *meta {
             return Err(ChunkError::Broken(
                 "its content is not what its sender announced".to_owned(),
@@ -224,8 +229,17 @@ impl SnapshotWorker {
     }
 }
 
-/// Whether the received bytes or this disk caused the error.
+fn decode_within_memory(from: &mut dyn Read) -> Result<(SnapshotMeta, State), ChunkError> {
+    let mut from = WithinMemory::new(from);
+    quorate_codec::read_snapshot(&mut from).map_err(|error| match from.is_exhausted() {
+        true => ChunkError::NoMemory,
+        false => ChunkError::Broken(ErrorChain(&error).to_string()),
+    })
+}
+
+/// Whether the received bytes or this host caused the error.
 enum ChunkError {
+    NoMemory,
     Broken(String),
     Disk(StorageError),
 }
@@ -234,6 +248,7 @@ impl From<StorageError> for ChunkError {
     fn from(error: StorageError) -> Self {
         match error {
             StorageError::IncomingOutOfOrder { .. }
+            | StorageError::SnapshotUnknown { .. }
             | StorageError::IncomingRotten { .. }
             | StorageError::SnapshotTooLarge { .. } => Self::Broken(error.to_string()),
             error => Self::Disk(error),
