@@ -49,7 +49,7 @@ const TABLE: &[Row] = &[
     row("client", &["types", "wire"]),
     row("failover", &["types"]),
     row("fence", &[]),
-    row("agent", &["times", "client", "failover"]),
+    row("agent", &["times", "wire", "client", "failover"]),
     row("store", &["client"]),
     // The SDK's API uses `types` and `wire`; `member plan` gets quorum shapes from `consensus`.
     row(

@@ -125,7 +125,7 @@ impl Connection {
     /// # Errors
     /// Those of the network and of TLS, or the server's refusal.
     pub async fn open(address: &str, login: &Login) -> io::Result<Self> {
-        let stream = TcpStream::connect(address).await?;
+        let stream = TcpStream::connect(&*quorate_wire::resolve(address).await?).await?;
         stream.set_nodelay(true)?;
         let mut connection = Self::new(match &login.tls {
             Some(files) => files.connect(address, stream).await?,

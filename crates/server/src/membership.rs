@@ -199,7 +199,7 @@ impl Roster {
 
     fn dial(&self, peer: ReplicaId, address: String) -> Dialled {
         let lanes = self.peers.add(peer, &self.inbox, &self.metrics);
-        let (path, shared) = (lanes.path, peer::Address::new(address.clone()));
+        let path = lanes.path;
         let tasks = lanes
             .links
             .into_iter()
@@ -207,7 +207,7 @@ impl Roster {
                 let dialler = Dialler {
                     peer,
                     lane,
-                    address: Arc::clone(&shared),
+                    address: address.clone(),
                     link,
                     path: Arc::clone(&path),
                     introduction: Arc::clone(&self.introduction),

@@ -12,7 +12,6 @@ use std::time::Instant;
 use quorate_replica::{Lane, PeerMessage};
 use quorate_types::ReplicaId;
 
-mod address;
 mod dial;
 mod frame;
 mod handshake;
@@ -24,7 +23,6 @@ mod probation;
 mod pulse;
 mod stream;
 
-pub(crate) use address::Address;
 pub(crate) use dial::{Dialler, dial_forever};
 pub(crate) use handshake::{Introduction, Process};
 pub(crate) use levels::Levels;

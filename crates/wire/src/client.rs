@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::dns::Name;
 use tokio_stream::{Stream, StreamExt};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
@@ -28,6 +29,7 @@ use crate::api::{
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
 use crate::proto::quorate_client::QuorateClient;
+use crate::resolver::Lookup;
 
 const TCP_KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// The connection's flow-control window, at HTTP/2's maximum. Unread streams use it up, so with a
@@ -150,7 +152,11 @@ impl ApiClient {
         if address.starts_with("unix:") {
             return Ok(Self::over(endpoint.connect_lazy()));
         }
-        let mut tcp = HttpConnector::new();
+        // A session that has to change its server has no time for a first look-up.
+        drop(endpoint.uri().host().map(Lookup::start));
+        let mut tcp = HttpConnector::new_with_resolver(service_fn(async |name: Name| {
+            (Lookup::start(name.as_str()).addresses().await).map(Vec::into_iter)
+        }));
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
         tcp.set_keepalive(Some(TCP_KEEP_ALIVE));

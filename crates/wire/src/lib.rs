@@ -10,6 +10,7 @@ mod connection;
 mod convert;
 pub mod etcd;
 mod proof;
+mod resolver;
 mod service;
 mod small_buffers;
 
@@ -18,6 +19,7 @@ pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions};
 pub use connection::{PolledLast, Unvectored};
 pub use convert::{error_of, never_sent};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
+pub use resolver::resolve;
 pub use service::{grpc_timeout, refusal, routes};
 pub use small_buffers::SmallBuffers;
 

@@ -195,6 +195,9 @@ fn refuse_two_clusters(asked: &[Asked]) -> anyhow::Result<()> {
 
 async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
     let client = context.client_of(std::slice::from_ref(&endpoint))?;
+    // A slow name server is not a silent server. The call below reports a failed look-up.
+    let address = endpoint.rsplit("://").next().unwrap_or_default();
+    drop(tokio::time::timeout(context.timeout(), quorate_wire::resolve(address)).await);
     let timeout = context.timeout().min(ASK_MAX);
     let mut answers = client.status_of_all(timeout).await;
     let (_, answer) = answers.pop().expect("one endpoint, one answer");

@@ -21,7 +21,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use super::address::Address;
 use super::frame::{address_frame, put_frame, read_hello, write_hello};
 use super::handshake::{Answer, FORMAT_OF_QUESTIONS, Introduction, RefusedPeer};
 use super::link::Link;
@@ -60,7 +59,7 @@ const WRITE_BYTES: usize = 1024 * 1024;
 pub(crate) struct Dialler {
     pub(crate) peer: ReplicaId,
     pub(crate) lane: Lane,
-    pub(crate) address: Arc<Address>,
+    pub(crate) address: String,
     pub(crate) link: Arc<Link>,
     pub(crate) path: Arc<Path>,
     pub(crate) introduction: Arc<Introduction>,
@@ -177,7 +176,7 @@ impl Dialler {
         }
         let text = error.to_string();
         if self.lane == Lane::Vital && *said != text {
-            tracing::warn!(peer = self.peer.0, address = self.address.text, %error, "cannot connect to a peer");
+            tracing::warn!(peer = self.peer.0, address = self.address, %error, "cannot connect to a peer");
             *said = text;
         }
     }
@@ -185,7 +184,7 @@ impl Dialler {
     /// Asks the peer about this server's disk. It asks again, to learn if this member is removed.
     async fn ask_forever(&self, said: &mut String) {
         // A slow name server must not count as a peer that is away.
-        drop(self.address.resolve().await);
+        drop(quorate_wire::resolve(&self.address).await);
         loop {
             let tried = timeout(CONNECT_TIMEOUT, self.connect(&AtomicBool::new(false))).await;
             let error = tried.map_or(Some(DialError::Timeout), Result::err);
@@ -235,13 +234,13 @@ impl Dialler {
     }
 
     async fn connect(&self, is_reached: &AtomicBool) -> Result<Connection, DialError> {
-        let tcp = TcpStream::connect(self.address.resolve().await?.as_slice()).await?;
+        let tcp = TcpStream::connect(&*quorate_wire::resolve(&self.address).await?).await?;
         is_reached.store(true, Ordering::Relaxed);
         listen::configure(&tcp)?;
         let mut names = Names::default();
         let mut stream: Box<dyn Stream> = match &self.tls {
             Some(tls) => {
-                let host = crate::config::host_of(&self.address.text).trim_matches(['[', ']']);
+                let host = crate::config::host_of(&self.address).trim_matches(['[', ']']);
                 let name = ServerName::try_from(host.to_owned())
                     .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
                 let stream = tls.connector().connect(name, tcp).await?;
@@ -314,7 +313,7 @@ impl Dialler {
         if self.lane == Lane::Vital {
             tracing::info!(
                 peer = self.peer.0,
-                address = self.address.text,
+                address = self.address,
                 "connected to a peer"
             );
             self.path.renew(connection.process);

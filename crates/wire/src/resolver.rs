@@ -1,0 +1,135 @@
+//! Looks names up apart from connecting, and remembers their addresses for the whole process. A
+//! silent name server takes longer than a session lasts.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+
+/// Least time between two look-ups of one name.
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(250);
+/// How long a look-up may take before the last known addresses are used.
+const FRESH_WAIT: Duration = Duration::from_millis(30);
+const HOSTS_MAX: usize = 4_096;
+
+static HOSTS: Mutex<BTreeMap<String, watch::Sender<Host>>> = Mutex::new(BTreeMap::new());
+
+#[derive(Default)]
+struct Host {
+    /// The last addresses that were found, with port 0.
+    addresses: Vec<SocketAddr>,
+    /// Why the last look-up failed.
+    error: String,
+    asked_at: Option<Instant>,
+    is_pending: bool,
+}
+
+impl Host {
+    /// Marks a look-up as pending, if one is due.
+    fn begin(&mut self) -> bool {
+        let is_recent = (self.asked_at).is_some_and(|it| it.elapsed() < LOOKUP_INTERVAL);
+        let is_due = !self.is_pending && !is_recent;
+        if is_due {
+            (self.is_pending, self.asked_at) = (true, Some(Instant::now()));
+        }
+        is_due
+    }
+
+    fn finish(&mut self, found: io::Result<Vec<SocketAddr>>) {
+        self.is_pending = false;
+        match found {
+            Ok(addresses) => self.addresses = addresses,
+            Err(error) => self.error = error.to_string(),
+        }
+    }
+}
+
+/// A look-up. Dropping it does not stop it.
+pub(crate) struct Lookup(watch::Receiver<Host>);
+
+impl Lookup {
+    pub(crate) fn start(name: &str) -> Self {
+        if let Ok(ip) = name.trim_matches(['[', ']']).parse::<IpAddr>() {
+            let mut host = Host::default();
+            host.finish(Ok(vec![(ip, 0).into()]));
+            return Self(watch::channel(host).1);
+        }
+        let mut hosts = HOSTS.lock().expect("no holder of this lock panics");
+        if hosts.len() > HOSTS_MAX {
+            hosts.clear();
+        }
+        let name = name.to_owned();
+        let host = hosts.entry(name.clone()).or_default();
+        if host.send_if_modified(Host::begin) {
+            let shared = host.clone();
+            // A blocking task would hold up the end of its runtime.
+            let spawned = std::thread::Builder::new().spawn(move || {
+                let found = (name, 0).to_socket_addrs().map(Vec::from_iter);
+                shared.send_modify(|it| it.finish(found));
+            });
+            if let Err(error) = spawned {
+                host.send_modify(|it| it.finish(Err(error)));
+            }
+        }
+        Self(host.subscribe())
+    }
+
+    /// The addresses, with port 0. Only the first look-up of a name is awaited to its end.
+    pub(crate) async fn addresses(mut self) -> io::Result<Vec<SocketAddr>> {
+        let deadline = {
+            let host = self.0.borrow();
+            let asked_at = host.asked_at.filter(|_| !host.addresses.is_empty());
+            asked_at.map(|it| it + FRESH_WAIT)
+        };
+        let finished = async { drop(self.0.wait_for(|it| !it.is_pending).await) };
+        match deadline {
+            Some(at) => (tokio::time::timeout_at(at.into(), finished).await).unwrap_or(()),
+            None => finished.await,
+        }
+        let host = self.0.borrow();
+        match host.addresses.is_empty() {
+            true => Err(io::Error::other(host.error.clone())),
+            false => Ok(host.addresses.clone()),
+        }
+    }
+}
+
+/// The addresses of `host:port`. While name servers fail or are slow, these are the last known.
+///
+/// # Errors
+/// The port is missing, or the name has never been found.
+pub async fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(literal) = address.parse() {
+        return Ok(vec![literal]);
+    }
+    let (host, port) = address.rsplit_once(':').unwrap_or_default();
+    let invalid = |_| io::Error::other(format!("`{address}` is not HOST:PORT"));
+    let port = port.parse().map_err(invalid)?;
+    let mut addresses = Lookup::start(host).addresses().await?;
+    addresses.iter_mut().for_each(|it| it.set_port(port));
+    Ok(addresses)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn known_addresses_outlast_a_silent_and_a_failed_lookup() {
+        let known = resolve("localhost:7").await.unwrap();
+        assert!(known[0].ip().is_loopback() && known[0].port() == 7);
+        let host = watch::Sender::new(Host::default());
+        let addresses = || Lookup(host.subscribe()).addresses();
+        let fail = || host.send_modify(|it| it.finish(Err(io::Error::other("no such name"))));
+        fail();
+        assert_eq!(addresses().await.unwrap_err().to_string(), "no such name");
+        host.send_modify(|it| it.finish(Ok(known.clone())));
+        assert!(host.send_if_modified(Host::begin));
+        assert_eq!(addresses().await.unwrap(), known);
+        fail();
+        assert_eq!(addresses().await.unwrap(), known);
+    }
+}
