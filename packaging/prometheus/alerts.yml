@@ -10,12 +10,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is down. The cluster needs a majority of its servers."
       - alert: QuorateNoLeader
-        # Servers that are down have no series but `up`.
-        expr: count by (job, cluster) (up{job=~"quorate.*"}) unless on (job, cluster) quorate_backbone_has_leader == 1
+        # Servers that are down have no series but `up`, and none once discovery drops them.
+        expr: count by (job, cluster) (last_over_time(up{job=~"quorate.*"}[6h])) unless on (job, cluster) quorate_backbone_has_leader == 1
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: "No server knows a leader: elections and writes have stopped."
+      - alert: QuorateServerCutOff
+        expr: quorate_backbone_has_leader == 0 and on (job, cluster) quorate_backbone_has_leader == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader, although other servers do."
       - alert: QuorateLeaderChanges
         expr: max by (job, cluster) (increase(quorate_backbone_leader_changes_total[15m])) > 4
         labels: {severity: warning}

@@ -12,6 +12,12 @@ tests:
     alert_rule_test:
       # s1 has no leader, but s2 still knows one.
       - {eval_time: 100s, alertname: QuorateNoLeader, exp_alerts: []}
+      - eval_time: 100s
+        alertname: QuorateServerCutOff
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: s1}
+            exp_annotations:
+              summary: "s1 knows no leader, although other servers do."
       - eval_time: 150s
         alertname: QuorateNoLeader
         exp_alerts:
@@ -29,7 +35,7 @@ tests:
   # The last server of one cluster dies, and another cluster is well.
   - interval: 5s
     input_series:
-      - {series: 'up{job="quorate", cluster="a", instance="a1"}', values: "1x9 0x50"}
+      - {series: 'up{job="quorate", cluster="a", instance="a1"}', values: "1x9 0x5 stale"}
       - {series: 'quorate_backbone_has_leader{job="quorate", cluster="a", instance="a1"}', values: "1x9 stale"}
       - {series: 'up{job="quorate", cluster="b", instance="b1"}', values: "1x60"}
       - {series: 'quorate_backbone_has_leader{job="quorate", cluster="b", instance="b1"}', values: "1x60"}

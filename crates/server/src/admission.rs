@@ -265,6 +265,10 @@ impl Admission {
         }
     }
 
+    pub(crate) fn lacks_memory(&self) -> bool {
+        self.memory.pressure() == Pressure::Exhausted
+    }
+
     /// Whether clients have much left to read.
     pub(crate) fn has_backlog(&self) -> bool {
         self.memory.unsent() >= UNSENT_BYTES_MAX

@@ -9,6 +9,7 @@ pub(crate) mod meter;
 pub(crate) mod pacer;
 mod record;
 mod request_size;
+mod slots;
 mod socket;
 
 use std::convert::Infallible;
@@ -34,14 +35,16 @@ use quorate_wire::api::{ApiError, Phase};
 use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::codegen::Service as _;
 
+use self::kind::Kind;
 use self::meter::Meter;
 use self::pacer::{Paced, Pacer, yield_to_ready};
+use self::slots::{Slot, Slots};
 use self::socket::Socket;
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
@@ -63,7 +66,6 @@ pub(crate) struct ClientListener {
     pub(crate) listener: TcpListener,
     pub(crate) tls: Option<Arc<Port>>,
     pub(crate) routes: Routes,
-    /// More connections wait to be accepted.
     pub(crate) connections_max: usize,
     pub(crate) metrics: Arc<Metrics>,
 }
@@ -83,6 +85,7 @@ struct Service {
     address: Option<SocketAddr>,
     routes: Arc<Routes>,
     meter: Arc<Meter>,
+    slot: Arc<Slot>,
 }
 
 impl hyper::service::Service<Request<Incoming>> for Service {
@@ -105,7 +108,11 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 _ => routes.router.clone().call(request).await.into_response(),
             }
         };
-        let serving = Arc::clone(&self.meter).serve(request, handler);
+        let kind = Kind::of(request.uri().path());
+        if kind == Kind::Vital {
+            self.slot.protect();
+        }
+        let serving = Arc::clone(&self.meter).serve(kind, request, handler);
         Box::pin(ORIGIN.scope(origin, serving).map(Ok))
     }
 }
@@ -164,23 +171,13 @@ async fn accept_forever(
         metrics,
     } = parts;
     let routes = Arc::new(routes);
-    let places = Arc::new(Semaphore::new(connections_max));
+    let slots = Slots::new(connections_max);
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
     for accepted in 0_u64.. {
         while connections.try_join_next().is_some() {}
         if accepted.is_multiple_of(ACCEPTS_TOGETHER) {
             yield_to_ready().await;
         }
-        if places.available_permits() == 0 && full.allows() {
-            tracing::warn!(
-                connections_max,
-                "new clients wait, because all connections are in use; a low limit of open files lowers this number"
-            );
-        }
-        let place = Arc::clone(&places)
-            .acquire_owned()
-            .await
-            .expect("the semaphore is never closed");
         let (stream, address) = match listener.accept().await {
             Ok(both) => both,
             Err(error) => {
@@ -190,13 +187,25 @@ async fn accept_forever(
                 continue;
             }
         };
+        if slots.is_full(routes.admission.lacks_memory()) {
+            if full.allows() {
+                tracing::warn!(
+                    connections_max,
+                    "the port is full: closing recent connections without a session; raise the limit of open files, or of memory"
+                );
+            }
+            (metrics.http_limit_closures).increment(u64::from(slots.evict().await));
+        }
+        let (place, slot) = slots.take(accepted).await;
         let tls = tls.as_ref().map(|port| port.acceptor());
         let (routes, metrics) = (Arc::clone(&routes), Arc::clone(&metrics));
         let (watcher, closed) = (graceful.watcher(), Arc::clone(&closed));
         let pacer = Arc::clone(pacer);
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
-            if let Err(error) = serve(stream, place, tls, routes, &pacer, watcher).await {
+            let evicted = slot.evicted.clone();
+            let serving = serve(stream, (place, slot), tls, routes, &pacer, watcher);
+            if let Some(Err(error)) = evicted.run_until_cancelled(Box::pin(serving)).await {
                 metrics.http_garbage.increment(1);
                 let is_limit = limits::is_exceeded(error.as_ref());
                 metrics.http_limit_closures.increment(u64::from(is_limit));
@@ -231,7 +240,7 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 async fn serve(
     stream: TcpStream,
-    place: OwnedSemaphorePermit,
+    (place, slot): (OwnedSemaphorePermit, Arc<Slot>),
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
     pacer: &Arc<Pacer>,
@@ -242,7 +251,8 @@ async fn serve(
     let service = |principal| Service {
         principal,
         address,
-        meter: Meter::new(Arc::clone(&routes.admission), pacer.lane()),
+        meter: Meter::new(Arc::clone(&routes.admission), pacer),
+        slot,
         routes,
     };
     match tls {

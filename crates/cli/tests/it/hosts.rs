@@ -46,7 +46,7 @@ fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
 }
 
 #[test]
-fn clients_cannot_take_the_files_that_a_server_needs() {
+fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
     let mut cluster = Cluster::prepare();
     let plain = cluster.server_command(0);
     let mut limited = Command::new("sh");
@@ -62,13 +62,20 @@ fn clients_cannot_take_the_files_that_a_server_needs() {
         .collect();
     eventually("the limit is reached", || {
         log_of(&cluster, 0)
-            .contains("new clients wait")
+            .contains("the port is full")
             .then_some(())
     });
     let open = std::fs::read_dir(format!("/proc/{}/fd", first.id())).unwrap();
     assert!(open.count() < 170);
+    let put = ["--timeout", "5s", "kv", "put", "a", "1"];
+    assert!(
+        ask(&cluster.endpoint(0), &put)
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
     drop(clients);
-    await_writes(&cluster, 0);
 }
 
 #[test]

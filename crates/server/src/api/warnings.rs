@@ -15,6 +15,17 @@ pub(super) fn of(status: &Status, version: &Version, overload: Option<String>) -
         .extend(overload.map(|why| Warning::new("overloaded", format!("it is overloaded: {why}"))));
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
+        warnings.extend(version.state.alarms().map(|(kind, member)| {
+            let name = crate::etcd::alarm_name(kind);
+            let way_out = "see docs/operating/key-space.md";
+            Warning::new(
+                "alarm",
+                format!(
+                    "member {} has raised {name}, so puts are refused; {way_out}",
+                    member.0
+                ),
+            )
+        }));
         warnings.extend(of_mode(version.state.overload()));
         warnings.extend(of_shards(version.shard_health()));
         warnings.extend(of_operations(OperationHealth::of(&version.state)));

@@ -1,19 +1,27 @@
 //! Streams a backup of the state, as fast as its client reads. No copy of it is kept in memory.
 
 use std::io::{self, BufWriter, Write};
+use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::{FutureExt, stream};
 use quorate_consensus::{Configuration, LogPosition, SnapshotMeta};
 use quorate_storage::BackupWriter;
 use quorate_wire::etcd::etcdserverpb as pb;
-use tokio::sync::mpsc;
-use tokio_stream::Stream;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc};
+use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
 use super::{Caller, Etcd};
 
 /// Bytes of a snapshot in one message, as in etcd.
 const CHUNK_BYTES: usize = 32 * 1024;
+/// A backup holds a thread and an old state, so its client must keep reading.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Further backups wait.
+static RUNNING: Semaphore = Semaphore::const_new(8);
 
 type Chunk = Result<pb::SnapshotResponse, Status>;
 
@@ -22,10 +30,15 @@ struct Chunks {
     sender: mpsc::Sender<Chunk>,
     header: pb::ResponseHeader,
     remaining_bytes: u64,
+    /// Buffers above this writer try again when they are dropped.
+    has_stalled: bool,
 }
 
 impl Write for Chunks {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.has_stalled {
+            return Err(io::ErrorKind::TimedOut.into());
+        }
         let blob = &bytes[..CHUNK_BYTES.min(bytes.len())];
         self.remaining_bytes = self.remaining_bytes.saturating_sub(blob.len() as u64);
         let chunk = pb::SnapshotResponse {
@@ -35,8 +48,9 @@ impl Write for Chunks {
             // Not a snapshot of any etcd version.
             version: String::new(),
         };
-        let sent = self.sender.blocking_send(Ok(chunk));
-        sent.map_err(|_| io::ErrorKind::BrokenPipe)?;
+        let sent = Handle::current().block_on(self.sender.send_timeout(Ok(chunk), STALL_TIMEOUT));
+        self.has_stalled = sent.is_err();
+        sent.map_err(|_| io::ErrorKind::TimedOut)?;
         Ok(blob.len())
     }
 
@@ -55,6 +69,7 @@ impl Etcd {
         &self,
         caller: &Caller,
     ) -> Result<impl Stream<Item = Chunk> + use<>, Status> {
+        let permit = RUNNING.acquire().await;
         let version = self.read(caller, false).await?;
         let header = self.header(version.state.kv().revision());
         let (index, term) = version.state.applied();
@@ -70,18 +85,23 @@ impl Etcd {
         let writer = measured.await?.into_inner();
         let (sender, mut receiver) = mpsc::channel(16);
         let chunks = Chunks {
-            sender: sender.clone(),
+            sender,
+            has_stalled: false,
             header,
             remaining_bytes: writer.size_bytes() as u64,
         };
-        tokio::task::spawn_blocking(move || {
-            if let Err(error) = writer.write(BufWriter::with_capacity(CHUNK_BYTES, chunks)) {
-                // This fails too if the client has gone.
-                drop(sender.blocking_send(Err(failed(&error))));
-            }
+        let writing = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            writer
+                .write(BufWriter::with_capacity(CHUNK_BYTES, chunks))
+                .is_ok()
         });
-        Ok(futures_util::stream::poll_fn(move |cx| {
-            receiver.poll_recv(cx)
-        }))
+        let failure = writing.into_stream().filter_map(|is_whole| {
+            let why = format!(
+                "quorate: the backup broke off; a client may pause for {STALL_TIMEOUT:?} at most"
+            );
+            (!is_whole.unwrap_or(false)).then(|| Err(Status::aborted(why)))
+        });
+        Ok(stream::poll_fn(move |cx| receiver.poll_recv(cx)).chain(failure))
     }
 }

@@ -49,7 +49,9 @@ impl Kind {
             ("/quorate.v1.Quorate", name) if READS.iter().any(|it| name.starts_with(it)) => {
                 Self::Read
             }
-            (_, "Lock" | "Campaign") if path.starts_with("/v3") => Self::Waiter,
+            (_, "Lock" | "Campaign" | "lock" | "campaign") if path.starts_with("/v3") => {
+                Self::Waiter
+            }
             ("/v3electionpb.Election", "Leader") => Self::Read,
             _ if path.starts_with("/leader/") || path.starts_with("/record/") => Self::Read,
             _ => Self::Other,
@@ -77,9 +79,9 @@ mod tests {
     }
 
     #[test]
-    fn a_call_of_the_gateway_is_vital_or_a_stream_if_its_grpc_call_is() {
+    fn a_call_of_the_gateway_has_the_kind_of_its_grpc_call() {
         for (json, grpc) in crate::etcd::json_paths() {
-            if !matches!(Kind::of(&grpc), Kind::Read | Kind::Waiter) {
+            if Kind::of(&grpc) != Kind::Read {
                 assert_eq!(Kind::of(&json), Kind::of(&grpc), "{json}");
             }
         }

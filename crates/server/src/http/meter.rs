@@ -17,7 +17,7 @@ use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tokio::time::Sleep;
 
 use super::kind::Kind;
-use super::pacer::{Lane, Paced, Running};
+use super::pacer::{Lane, Paced, Pacer, Running};
 use super::request_size::RequestSize;
 use crate::admission::{Admission, COUNTED_BYTES, Counted, Intake};
 use crate::{access, etcd};
@@ -39,15 +39,18 @@ type Polled = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
 pub(crate) struct Meter {
     admission: Arc<Admission>,
     lane: Arc<Lane>,
+    /// For the tasks that streams spawn. They never end, so they would starve new calls in `lane`.
+    background_lane: Arc<Lane>,
     request_bytes: Arc<AtomicUsize>,
     waiter_bytes: Arc<AtomicUsize>,
 }
 
 impl Meter {
-    pub(super) fn new(admission: Arc<Admission>, lane: Arc<Lane>) -> Arc<Self> {
+    pub(super) fn new(admission: Arc<Admission>, pacer: &Arc<Pacer>) -> Arc<Self> {
         Arc::new(Self {
             admission,
-            lane,
+            lane: pacer.lane(),
+            background_lane: pacer.lane(),
             request_bytes: Arc::default(),
             waiter_bytes: Arc::default(),
         })
@@ -60,10 +63,10 @@ impl Meter {
     /// Passes a call to `handler`, unless it is refused.
     pub(super) async fn serve<F: Future<Output = Response<Body>> + Send + 'static>(
         self: Arc<Self>,
+        kind: Kind,
         mut request: Request<Incoming>,
         handler: impl FnOnce(Request<Body>) -> F,
     ) -> Response<Body> {
-        let kind = Kind::of(request.uri().path());
         if kind == Kind::Vital {
             return handler(request.map(Body::new)).await;
         }
@@ -119,9 +122,9 @@ impl Meter {
         }
     }
 
-    /// Paces a task that a call has spawned. It never ends, so it must not overtake other calls.
+    /// Paces a task that a call has spawned.
     pub(crate) fn pace<F: Future + Send + 'static>(&self, work: F) -> Running<F> {
-        Paced::new(self.lane.sibling()).run(work)
+        Paced::new(Arc::clone(&self.background_lane)).run(work)
     }
 
     /// Meters the answers of a watch on a WebSocket.

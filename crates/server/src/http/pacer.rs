@@ -49,7 +49,7 @@ const NOT_URGENT: u64 = 1 << 62;
 #[derive(Default)]
 struct Queue {
     virtual_now: u64,
-    /// The last number that a lane or a task has drawn.
+    /// The counter for lane ids and tickets.
     serial: u64,
     lanes: BTreeMap<(u64, u64), Arc<AtomicU64>>,
     waiting: BTreeMap<Ticket, Waker>,
@@ -175,20 +175,13 @@ pub(super) struct Lane {
     next_start: Arc<AtomicU64>,
 }
 
-impl Lane {
-    /// Another lane, with a share of its own.
-    pub(super) fn sibling(&self) -> Arc<Self> {
-        self.pacer.lane()
-    }
-}
-
 /// One task of a lane.
 pub(super) struct Paced {
     lane: Arc<Lane>,
     ticket: Option<Ticket>,
-    /// Whether its next turn comes before those of calls that have not begun.
+    /// Set once the call has begun: it then goes before the new calls of its lane.
     is_urgent: bool,
-    /// Time that no other task wanted is free.
+    /// Only time after a wait is charged to the lane.
     has_waited: bool,
 }
 

@@ -1,0 +1,111 @@
+//! The connections that a port may have open.
+//!
+//! A full port must still let a session reconnect, and cannot see one before it has accepted it. So
+//! it makes room by closing a recent connection that has made no vital call. Older ones stay.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+/// How many of the newest connections take turns at a full port.
+const RECENT: usize = 256;
+/// The least time that a connection gets for its first vital call.
+const GRACE: Duration = Duration::from_millis(150);
+
+pub(super) struct Slots {
+    free: Arc<Semaphore>,
+    /// Connections without a vital call, by serial number: when each was accepted, and its end.
+    evictable: Mutex<BTreeMap<u64, (Instant, CancellationToken)>>,
+}
+
+impl Slots {
+    pub(super) fn new(count: usize) -> Arc<Self> {
+        Arc::new(Self {
+            free: Arc::new(Semaphore::new(count)),
+            evictable: Mutex::default(),
+        })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, (Instant, CancellationToken)>> {
+        (self.evictable.lock()).expect("no holder of this lock panics")
+    }
+
+    /// Without memory, no more than a few hundred connections without vital calls get in.
+    pub(super) fn is_full(&self, lacks_memory: bool) -> bool {
+        self.free.available_permits() == 0 || (lacks_memory && self.lock().len() >= 2 * RECENT)
+    }
+
+    /// Closes one connection, unless all have made vital calls. Returns whether it did.
+    pub(super) async fn evict(&self) -> bool {
+        loop {
+            let recent = |(serial, (since, _)): (&u64, &(Instant, _))| (*serial, *since);
+            let victim = self.lock().iter().rev().take(RECENT).map(recent).min();
+            let Some((serial, since)) = victim else {
+                return false;
+            };
+            if since.elapsed() < GRACE {
+                sleep_until(since + GRACE).await;
+            }
+            if let Some((_, evicted)) = self.lock().remove(&serial) {
+                evicted.cancel();
+                return true;
+            }
+        }
+    }
+
+    /// Waits for a free slot. The socket keeps the permit, and the connection's task the slot.
+    pub(super) async fn take(self: &Arc<Self>, serial: u64) -> (OwnedSemaphorePermit, Arc<Slot>) {
+        let permit = Arc::clone(&self.free).acquire_owned().await;
+        let slot = Slot {
+            slots: Arc::clone(self),
+            serial,
+            evicted: CancellationToken::new(),
+        };
+        (self.lock()).insert(serial, (Instant::now(), slot.evicted.clone()));
+        (permit.expect("it is never closed"), Arc::new(slot))
+    }
+}
+
+pub(super) struct Slot {
+    slots: Arc<Slots>,
+    serial: u64,
+    /// Cancelled when the connection has to close.
+    pub(super) evicted: CancellationToken,
+}
+
+impl Slot {
+    /// Exempts the connection from eviction.
+    pub(super) fn protect(&self) {
+        self.slots.lock().remove(&self.serial);
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.protect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn eviction_spares_old_connections_and_those_with_vital_calls() {
+        let slots = Slots::new(RECENT + 10);
+        let mut open = Vec::new();
+        while !slots.is_full(false) {
+            open.push(slots.take(open.len() as u64).await);
+        }
+        open[10].1.protect();
+        assert!(slots.evict().await);
+        let evicted = open.iter().filter(|it| it.1.evicted.is_cancelled());
+        assert_eq!(Vec::from_iter(evicted.map(|it| it.1.serial)), [9]);
+        open.iter().for_each(|it| it.1.protect());
+        assert!(!slots.evict().await);
+    }
+}
