@@ -80,6 +80,8 @@ pub enum Log {
         is_empty: bool,
         /// Whether it restarts from an append-only file, which has no offset.
         is_append_only: bool,
+        /// A primary without a backlog saves no offset in its RDB files.
+        has_backlog: bool,
     },
 }
 
@@ -98,6 +100,8 @@ pub struct Observation {
     pub attached: u32,
     /// Higher ones are preferred as the primary.
     pub priority: i32,
+    /// Whether clients are not to be told of it as a replica.
+    pub is_hidden: bool,
     /// Whether it keeps a fence's deadline without its agent.
     pub has_fence: bool,
 }

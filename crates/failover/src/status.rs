@@ -3,6 +3,8 @@
 //! An agent believes only the answers of peers that it has dialled, at addresses from the servers.
 //! A question changes nothing that could harm.
 
+use std::collections::BTreeMap;
+
 use quorate_types::{DataId, DataPosition, FencingToken, NodeName, ShardId, Time};
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +36,9 @@ pub struct Serving {
     pub token: FencingToken,
     /// The nodes that may replicate from it.
     pub admitted: Vec<NodeName>,
+    /// Where it asks each node. Another agent with the same name is not admitted.
+    #[serde(default)]
+    pub ports: BTreeMap<NodeName, String>,
     /// Whether it waits for a successor to catch up.
     pub is_handing_over: bool,
     /// Whether only promises keep it writable.
@@ -61,14 +66,20 @@ pub struct Status {
     pub serving: Option<Serving>,
     /// The last tenure under which it certainly takes no more writes.
     pub stopped: FencingToken,
-    /// While it reaches the servers: they have ended all tenures below this, and want an election.
+    /// The token of the poll that it could answer. Zero while it does not reach the servers.
     pub polled: FencingToken,
+    /// Whether it has not heard from the servers for some seconds.
+    #[serde(default)]
+    pub is_cut_off: bool,
     /// The histories that it knows.
     pub lineages: Vec<Lineage>,
     /// The promise that the question asked for, if it is given.
     pub promise: Option<Promise>,
     /// As in [`Observation`](crate::Observation).
     pub priority: i32,
+    /// As in [`Observation`](crate::Observation).
+    #[serde(default)]
+    pub is_hidden: bool,
     /// As in [`Observation`](crate::Observation).
     pub attached: u32,
     /// As in [`Observation`](crate::Observation).

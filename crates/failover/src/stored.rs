@@ -16,6 +16,9 @@ const LINEAGES_MAX: usize = 16;
 pub struct Lineage {
     history: String,
     fork: Fork,
+    /// Orders the histories of one tenure, so that all agents drop the same ones.
+    #[serde(default)]
+    serial: u64,
 }
 
 /// Where a tenure began. A replica adopts the new history's id before it has got that far.
@@ -55,10 +58,10 @@ pub struct Stored {
     copy: Option<Identity>,
     /// The last tenure that the data joined.
     joined: FencingToken,
-    /// The offset at which the primary dropped its backlog, until a replica attaches again. Redis
-    /// then takes a new history, and saves files without an offset.
+    /// The offset from which the primary had no backlog, until a replica has copied its data. Its
+    /// files of that time have no offset.
     #[serde(default)]
-    alone_at: Option<u64>,
+    pub(crate) alone_at: Option<u64>,
     /// The URLs of the peers' ports, for a start without the servers.
     #[serde(default)]
     pub ports: BTreeMap<NodeName, String>,
@@ -87,18 +90,29 @@ impl Stored {
         // A follower adopts its primary's history, which is not of this node's tenure.
         copy.fork
             .take_if(|_| matches!(seen.role, Role::Following { .. }));
-        if let (Some(fork), Log::History { id, offset, .. }) = (copy.fork.clone(), &seen.log)
+        if let (
+            Some(fork),
+            Log::History {
+                id,
+                offset,
+                has_backlog,
+                ..
+            },
+        ) = (copy.fork.clone(), &seen.log)
             && copy.origin.as_ref() != Some(id)
         {
-            let is_new = self.lineages.iter().all(|it| it.history != *id);
-            if is_new && self.lineages.iter().any(|it| it.fork.token == fork.token) {
-                self.alone_at = *offset;
+            if !has_backlog && seen.role == Role::Primary {
+                self.alone_at = self.alone_at.or(*offset);
             }
-            let history = id.clone();
-            self.learn(&[Lineage { history, fork }]);
-        }
-        if seen.attached > 0 || seen.role.is_linked() {
-            self.alone_at = None;
+            let (history, serial) = (
+                id.clone(),
+                self.lineages.last().map_or(0, |it| it.serial + 1),
+            );
+            self.learn(&[Lineage {
+                history,
+                fork,
+                serial,
+            }]);
         }
         if let Some(position) = self.exact_position(&seen.log) {
             self.joined = position.token;
@@ -151,7 +165,7 @@ impl Stored {
                 self.lineages.push(lineage.clone());
             }
         }
-        self.lineages.sort_by_key(|it| it.fork.token);
+        self.lineages.sort_by_key(|it| (it.fork.token, it.serial));
         let excess = self.lineages.len().saturating_sub(LINEAGES_MAX);
         self.lineages.drain(..excess);
     }
@@ -164,6 +178,7 @@ impl Stored {
                 offset,
                 is_empty,
                 is_append_only,
+                ..
             } = log
             else {
                 return None;
@@ -176,7 +191,7 @@ impl Stored {
                     token: FencingToken::ZERO,
                     offset,
                 },
-                // So is an RDB file without one, unless the primary had dropped its backlog.
+                // So is an RDB file without one, unless the primary had no backlog.
                 _ if !is_append_only && self.alone_at.is_none() => DataPosition {
                     token: FencingToken::ZERO,
                     offset: 1,
@@ -230,25 +245,29 @@ mod tests {
                 offset: Some(offset),
                 is_empty: false,
                 is_append_only: false,
+                has_backlog: history != "alone",
             },
             attached: 0,
             priority: 0,
+            is_hidden: false,
             has_fence: true,
         }
     }
 
     #[test]
     fn file_of_a_primary_without_a_backlog_ranks_above_its_replicas() {
-        for (attached, expected) in [(0, (7, 53)), (1, (0, 1))] {
+        for (histories, expected) in [
+            (&["alone"][..], (7, 53)),
+            (&["b", "alone"], (7, 53)),
+            (&["b", "c"], (0, 1)),
+        ] {
             let (mut stored, token) = (Stored::default(), FencingToken(7));
             let parked = seen("1", Role::Parked, "a", 0);
             stored.observe(&parked, || DataId(1));
             stored.begin_tenure(token, &parked.log);
-            stored.observe(&seen("1", Role::Primary, "b", 52), || DataId(1));
-            let mut alone = seen("1", Role::Primary, "c", 52);
-            stored.observe(&alone, || DataId(1));
-            alone.attached = attached;
-            stored.observe(&alone, || DataId(1));
+            for history in histories {
+                stored.observe(&seen("1", Role::Primary, history, 52), || DataId(1));
+            }
             let restarted = seen("2", Role::Parked, "d", 0);
             stored.observe(&restarted, || DataId(2));
             let position = stored.position(&restarted.log).unwrap();

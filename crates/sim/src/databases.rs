@@ -201,8 +201,10 @@ impl World {
 
     fn write(&mut self) -> Verdict {
         let Some(at) = self.writable().next() else {
-            let must_serve =
-                self.weather == Weather::ServersAway && FAULTY_MS.contains(&self.now_ms);
+            let has_woken = |host: &Host| host.redis.stopped_until_ms + TTL_MS / 2 <= self.now_ms;
+            let must_serve = self.weather == Weather::ServersAway
+                && FAULTY_MS.contains(&self.now_ms)
+                && self.hosts.iter().all(has_woken);
             return match must_serve {
                 true => self.violation("writes_go_on", "nobody takes writes"),
                 false => Ok(()),

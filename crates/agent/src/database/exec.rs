@@ -141,6 +141,7 @@ impl Exec {
             log: Log::Position(position),
             attached: 0,
             priority: 0,
+            is_hidden: false,
             has_fence: self.config.fence.is_some(),
         })
     }

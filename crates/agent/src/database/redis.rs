@@ -17,11 +17,12 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_secs(4);
 const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(1);
-const SETTINGS: [&str; 6] = [
+const SETTINGS: [&str; 7] = [
     "CONFIG",
     "GET",
     "replica-announce-ip",
     "replica-announce-port",
+    "replica-announced",
     "replica-priority",
     "replica-read-only",
 ];
@@ -31,7 +32,7 @@ pub(super) struct Redis {
     config: RedisConfig,
     server: Option<Server>,
     clients: Clients,
-    /// The server's process id at the last connect. `None` if it is in another pid namespace.
+    /// The server's process id at the last observation. `None` if it is in another pid namespace.
     pid: Option<u32>,
     /// The `run_id` of the last observation. Orders are not applied to a restarted server.
     run: String,
@@ -126,8 +127,25 @@ impl Info {
             offset,
             is_empty,
             is_append_only: self.text("aof_enabled") == "1",
+            has_backlog: self.text("repl_backlog_active") == "1",
         })
     }
+}
+
+/// Finds a missing right before a failover does. Wrong arguments keep these commands from acting.
+async fn check_rights(connection: &mut Connection) -> io::Result<()> {
+    let probes: [&[&str]; 3] = [
+        &["REPLICAOF", "127.0.0.1", "probe"],
+        &["CLIENT", "KILL", "TYPE", "probe"],
+        &["CLIENT", "PAUSE", "probe"],
+    ];
+    let replies = connection.call_all(&probes).await?;
+    let is_denial = |error: &io::Error| {
+        let text = error.to_string();
+        text.contains("NOPERM") || text.contains("unknown command")
+    };
+    let mut errors = replies.into_iter().filter_map(Result::err);
+    errors.find(is_denial).map_or(Ok(()), Err)
 }
 
 impl Server {
@@ -146,6 +164,7 @@ impl Server {
                 "it must be a standalone server of version 7 or later, not {found}"
             )));
         }
+        check_rights(&mut connection).await?;
         let mut server = Self {
             connection,
             run: info.text("run_id").into(),
@@ -262,6 +281,7 @@ impl Server {
                 .try_into()
                 .unwrap_or(u32::MAX),
             priority: priority.map_or(i32::MIN, |it| -it),
+            is_hidden: self.setting("replica-announced") == Some("no"),
             has_fence: self.clocks.is_some(),
         })
     }
@@ -364,13 +384,9 @@ impl Redis {
         let result = tried.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         result.map_err(|error| {
             let why = format!("Redis at {}: {error}", self.config.address);
-            match error.kind() {
-                // A proxy or a firewall can refuse for a server that lives.
-                io::ErrorKind::ConnectionRefused
-                    if self.pid.and_then(is_running) == Some(false) =>
-                {
-                    Outage::Stopped(why)
-                }
+            // A refusal proves nothing: a proxy or a firewall can refuse for a server that lives.
+            match self.pid.and_then(is_running) {
+                Some(false) => Outage::Stopped(why),
                 _ => Outage::Unknown(why),
             }
         })
@@ -388,7 +404,6 @@ impl Redis {
             }
         }
         let server = Server::open(&self.config).await?;
-        self.pid = server.pid;
         self.use_server(server, &Order::Observe).await
     }
 
@@ -424,6 +439,7 @@ impl Redis {
         .await;
         if let Ok(seen) = &result {
             self.run.clone_from(&seen.run);
+            self.pid = server.pid;
         }
         if !result
             .as_ref()
@@ -479,7 +495,8 @@ mod tests {
                     id,
                     offset: expected,
                     is_empty,
-                    is_append_only: false
+                    is_append_only: false,
+                    has_backlog: false
                 }
             );
         }

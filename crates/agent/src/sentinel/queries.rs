@@ -68,8 +68,9 @@ async fn sentinel(port: &Port, what: &str, arguments: &[&str]) -> Result<Reply, 
         }
         ("replicas" | "slaves", [name]) => {
             let published = published(name)?;
-            let all =
-                replicas(&published).map(|(address, it)| replica(address, it, published.primary()));
+            let all = replicas(&published)
+                .filter(|(_, it)| !it.is_hidden)
+                .map(|(address, it)| replica(address, it, published.primary()));
             Ok(Reply::List(all.collect()))
         }
         ("sentinels", [name]) => Ok(Reply::List(
@@ -200,7 +201,10 @@ pub(super) fn obstacle(published: &Published) -> Option<String> {
         _ if published.is_paused => Some("failover is paused".into()),
         Some(needed) if boot_time() < published.confirmed_until => (available < needed)
             .then(|| format!("{available} usable replicas, but a failover needs {needed}")),
-        _ => Some("this agent has no session with Quorate's servers".into()),
+        _ => Some(
+            "this agent has no session: its database is down, or it cannot reach Quorate's servers"
+                .into(),
+        ),
     }
 }
 

@@ -874,3 +874,31 @@ fn switch_does_not_wait_for_a_third_server_that_has_just_frozen() {
     let words = ["redis", "switch", "db", "--to", "n1", "--timeout", "9s"];
     set.cluster.run(&words).ok();
 }
+
+#[test]
+fn dead_primary_is_replaced_without_the_ttl_while_it_loads_or_its_agent_stops() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    for n in 0..3 {
+        let database = format!(
+            "ttl = '10m'\nredis.address = '127.0.0.1:{}'",
+            set.nodes[n].port
+        );
+        set.configure_agent(n, "", &database);
+    }
+    set.create();
+    set.wait_well();
+    let fill = "for i = 1, 9000 do redis.call('set', i, i) end";
+    set.redis(0, &["eval", fill, "0"]);
+    assert_eq!(set.redis(0, &["save"]), "OK");
+    let slow = "key-load-delay 20000\nloading-process-events-interval-bytes 1024\n";
+    set.configure_redis(0, &(module() + slow));
+    let agent = set.nodes[0].agent.take().unwrap();
+    agent.signal(Signal::STOP);
+    set.start_redis(0);
+    agent.signal(Signal::TERM);
+    agent.signal(Signal::CONT);
+    assert_eq!(set.redis(set.wait_primary(0), &["dbsize"]), "9000");
+}

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_types::{FencingToken, PollAnswer, ReplicaReport, TenureId, Time};
 
-use super::{Manager, Output, Peer};
+use super::{Manager, Output, Peer, Settings};
 use crate::driver::{Order, Role};
 use crate::status::{Promise, Question, Serving, Status};
 
@@ -117,8 +117,11 @@ impl Manager {
             Role::Parked => self.sync.has_synced(),
             _ => false,
         };
+        let Settings { node, port, .. } = &self.settings;
+        let is_admitted =
+            serving.admitted.contains(node) && serving.ports.get(node).is_none_or(|it| it == port);
         match leader.status.address.clone() {
-            _ if !serving.admitted.contains(&self.settings.node) => Order::Park,
+            _ if !is_admitted => Order::Park,
             _ if self.wishes.is_paused && has_joined && may_be_by_hand => Order::Observe,
             Some(address) => Order::Follow {
                 token: serving.token,
@@ -126,6 +129,10 @@ impl Manager {
             },
             None => Order::Observe,
         }
+    }
+
+    pub(super) fn is_cut_off(&self, now: Time) -> bool {
+        now >= self.hosting.contact_at + 2 * CONTACT_TIMEOUT
     }
 
     pub(super) fn polled(&self, now: Time) -> FencingToken {

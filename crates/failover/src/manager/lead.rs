@@ -189,7 +189,8 @@ impl Manager {
         let is_parked = self
             .current(now)
             .is_some_and(|it| it.it.role == Role::Parked);
-        let lingers = is_parked && now < since + 2 * HANDOVER_TIMEOUT;
+        let is_unreplaced = self.stopped > FencingToken::ZERO && self.leader(now).is_none();
+        let lingers = (is_parked || is_unreplaced) && now < since + 2 * HANDOVER_TIMEOUT;
         self.wishes.is_paused || !self.has_tenure() && !lingers
     }
 
@@ -233,12 +234,17 @@ impl Manager {
 
     /// Until when nobody else can be elected.
     pub(super) fn safe_until(&self) -> Time {
+        let lease = self.lead.as_ref().map_or(Time::ZERO, |it| self.lease(it));
+        lease.max(self.backed_until())
+    }
+
+    /// Until when promises alone prevent an election.
+    fn backed_until(&self) -> Time {
         let (Some(lead), Some(assignment)) = (&self.lead, &self.hosting.assignment) else {
             return Time::ZERO;
         };
         let promised = lead.promised_until(&assignment.set);
-        self.lease(lead)
-            .max(promised.min(lead.promised_until(next_set(assignment))))
+        promised.min(lead.promised_until(next_set(assignment)))
     }
 
     pub(super) fn serving(&self, now: Time) -> Option<Serving> {
@@ -249,6 +255,7 @@ impl Manager {
         (is_primary && now < self.safe_until()).then(|| Serving {
             token: lead.token,
             admitted: admitted(assignment),
+            ports: self.stored.ports.clone(),
             is_handing_over: lead.is_handing_over(),
             is_on_promises: now >= self.lease(lead),
         })
@@ -269,6 +276,13 @@ impl Manager {
     }
 
     pub(super) fn step_lead(&mut self, now: Time) {
+        // Closing the session starts a poll as a release does, but the database can resume if that
+        // poll cannot succeed.
+        let is_dead = matches!(self.database.outage, Some(Outage::Stopped(_)));
+        let is_backed = self.backed_until() >= now + self.settings.ttl / 2;
+        if self.must_be_replaced(now) && !is_dead && is_backed {
+            self.go_on_without_session();
+        }
         if self
             .lead
             .as_ref()
@@ -298,14 +312,14 @@ impl Manager {
             && !follows
             && !self.can_replace(now, token)
             && (!self.hosting.is_lost || now < self.safe_until())
-            && (self.wishes.is_paused || !self.is_down(now) || self.waits_out_stall(now))
+            && !self.must_be_replaced(now)
             && !self.wishes.leaves_at.is_some_and(is_late)
     }
 
-    /// Without the servers nobody can replace a silent database, so it keeps its tenure.
-    fn waits_out_stall(&self, now: Time) -> bool {
-        let is_cut_off = self.lead.as_ref().is_some_and(|it| now >= self.lease(it));
-        is_cut_off && !self.hosting.is_lost
+    /// Without a lease, a database that is down keeps its tenure until a successor can be elected.
+    fn must_be_replaced(&self, now: Time) -> bool {
+        let has_lease = self.lead.as_ref().is_none_or(|it| now < self.lease(it));
+        self.is_down(now) && has_lease && !self.wishes.is_paused
     }
 
     pub(super) fn is_member(&self) -> bool {

@@ -22,6 +22,8 @@ impl Manager {
             serving: self.serving(now),
             stopped: self.stopped,
             polled: self.polled(now),
+            is_cut_off: self.is_cut_off(now),
+            is_hidden: last.is_some_and(|it| it.is_hidden),
             lineages: self.stored.lineages.clone(),
             promise: None,
             priority: last.map_or(0, |it| it.priority),
@@ -110,6 +112,7 @@ impl Manager {
             member.is_some_and(|it| Some(it.data) == status.data)
                 && status.position.is_some()
                 && status.serving.is_none()
+                && !status.is_cut_off
         };
         View {
             checked_at: self.database.checked_at,

@@ -48,7 +48,7 @@ impl World {
         let until_ms = self.now_ms + self.random.u64(..longest_ms);
         let fault = match self.weather {
             Weather::ServersAway if self.cuts.is_empty() && self.random.u8(..25) == 0 => {
-                if self.random.bool() { 14 } else { 17 }
+                [14, 17, 18][self.random.usize(..3)]
             }
             Weather::ServersAway => 0,
             Weather::Switches => 1,
@@ -74,6 +74,7 @@ impl World {
             15 => self.restart_promisers(until_ms),
             16 => self.resize_behind_a_cut(at, until_ms),
             17 => self.leave_one_with_the_servers(at),
+            18 => self.stall_without_successors(),
             _ if self.weather == Weather::Ruinous || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);
             }
@@ -105,6 +106,17 @@ impl World {
         let links = others().map(|at| (at, SERVERS));
         let links = links.chain((0..HOSTS).map(|at| (at.min(lost), at.max(lost))));
         self.cuts.extend(links.map(|it| (it, FAULTY_MS.end)));
+    }
+
+    /// The primary hangs for more than a TTL, and only its own host reaches the servers.
+    fn stall_without_successors(&mut self) {
+        let Some(primary) = self.writable().next() else {
+            return;
+        };
+        self.hosts[primary].redis.stopped_until_ms = self.now_ms + 2 * TTL_MS;
+        let others = (0..HOSTS).filter(|it| *it != primary);
+        self.cuts
+            .extend(others.map(|at| ((at, SERVERS), FAULTY_MS.end)));
     }
 
     /// A primary that only promises keep is cut off, and those who promised restart at once.

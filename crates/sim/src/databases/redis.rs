@@ -210,10 +210,12 @@ impl World {
                 id: redis.history.to_string(),
                 offset: (!redis.is_flushed).then_some(redis.writes.len() as u64),
                 is_append_only: true,
+                has_backlog: true,
                 is_empty: redis.writes.is_empty(),
             },
             attached,
             priority: 0,
+            is_hidden: false,
             has_fence: true,
         }
     }
