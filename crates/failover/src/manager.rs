@@ -192,26 +192,21 @@ impl Manager {
     /// enough members could answer a poll.
     pub fn on_session_lost(&mut self, now: Time) {
         self.on_contact(now);
-        self.go_on_without_session();
-    }
-
-    fn go_on_without_session(&mut self) {
         self.hosting.polled = FencingToken(self.stored.led.0 + 1);
         self.hosting.lease = Default::default();
         self.hosting.is_lost = true;
     }
 
-    /// The servers have answered. Call it every second while they do.
+    /// The servers have answered. Call it every second while they do, and ask them at once when the
+    /// database goes down.
     pub fn on_contact(&mut self, now: Time) {
         self.hosting.contact_at = now;
     }
 
     /// The agent has closed the session, or that no longer has a replica.
     pub fn on_unassigned(&mut self, now: Time) {
-        if !self.hosting.is_lost {
-            self.stop_leading(now);
-            self.hosting = Hosting::default();
-        }
+        self.stop_leading(now);
+        self.hosting = Hosting::default();
     }
 
     /// This node's replica has left a replica set.
@@ -357,16 +352,6 @@ impl Manager {
         let Some(seen) = &self.database.seen else {
             return;
         };
-        let has_copied = |Peer { status, .. }: &Peer| {
-            status.role.as_ref().is_some_and(Role::is_linked)
-                && status
-                    .position
-                    .is_some_and(|it| it.token >= self.stored.led)
-        };
-        let mut fresh = self.peers.values().filter(|it| self.is_fresh(now, it));
-        if seen.it.role.is_linked() || seen.it.attached > 0 && fresh.any(has_copied) {
-            self.stored.alone_at = None;
-        }
         self.stored.observe(&seen.it, || id);
         if self.stored.data() != before {
             self.sync = SyncState::default();

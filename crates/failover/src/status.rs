@@ -66,7 +66,8 @@ pub struct Status {
     pub serving: Option<Serving>,
     /// The last tenure under which it certainly takes no more writes.
     pub stopped: FencingToken,
-    /// The token of the poll that it could answer. Zero while it does not reach the servers.
+    /// The token of the poll that it could answer. Zero while it lags, or does not reach the
+    /// servers.
     pub polled: FencingToken,
     /// Whether it has not heard from the servers for some seconds.
     #[serde(default)]

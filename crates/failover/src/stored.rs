@@ -58,10 +58,9 @@ pub struct Stored {
     copy: Option<Identity>,
     /// The last tenure that the data joined.
     joined: FencingToken,
-    /// The offset from which the primary had no backlog, until a replica has copied its data. Its
-    /// files of that time have no offset.
+    /// The rank of the files that it last saved as a primary without a backlog. They have no offset.
     #[serde(default)]
-    pub(crate) alone_at: Option<u64>,
+    alone: Option<DataPosition>,
     /// The URLs of the peers' ports, for a start without the servers.
     #[serde(default)]
     pub ports: BTreeMap<NodeName, String>,
@@ -101,8 +100,9 @@ impl Stored {
         ) = (copy.fork.clone(), &seen.log)
             && copy.origin.as_ref() != Some(id)
         {
-            if !has_backlog && seen.role == Role::Primary {
-                self.alone_at = self.alone_at.or(*offset);
+            if !has_backlog && self.lineages.iter().all(|it| it.history != *id) {
+                let (token, offset) = (fork.token, offset.unwrap_or(0) + 1);
+                self.alone = Some(DataPosition { token, offset });
             }
             let (history, serial) = (
                 id.clone(),
@@ -114,6 +114,9 @@ impl Stored {
                 serial,
             }]);
         }
+        // Every first primary begins alone, and its file is probably older than the set.
+        let first = self.lineages.first().map(|it| it.fork.token);
+        (self.alone).take_if(|it| seen.attached > 0 && (Some(it.token), it.offset) == (first, 1));
         if let Some(position) = self.exact_position(&seen.log) {
             self.joined = position.token;
             self.copy.as_mut().expect("it was made above").origin = None;
@@ -192,14 +195,14 @@ impl Stored {
                     offset,
                 },
                 // So is an RDB file without one, unless the primary had no backlog.
-                _ if !is_append_only && self.alone_at.is_none() => DataPosition {
+                _ if !is_append_only => self.alone.unwrap_or(DataPosition {
                     token: FencingToken::ZERO,
                     offset: 1,
-                },
-                _ => DataPosition {
+                }),
+                _ => self.alone.unwrap_or_default().max(DataPosition {
                     token: self.joined,
-                    offset: self.alone_at.unwrap_or(0) + u64::from(self.led >= self.joined),
-                },
+                    offset: u64::from(self.led >= self.joined),
+                }),
             };
             let is_origin = self.copy.as_ref()?.origin.as_ref() == Some(id);
             is_origin.then(|| {
@@ -247,7 +250,7 @@ mod tests {
                 is_append_only: false,
                 has_backlog: history != "alone",
             },
-            attached: 0,
+            attached: u32::from(history == "b"),
             priority: 0,
             is_hidden: false,
             has_fence: true,
@@ -259,6 +262,7 @@ mod tests {
         for (histories, expected) in [
             (&["alone"][..], (7, 53)),
             (&["b", "alone"], (7, 53)),
+            (&["alone", "b"], (7, 53)),
             (&["b", "c"], (0, 1)),
         ] {
             let (mut stored, token) = (Stored::default(), FencingToken(7));

@@ -13,6 +13,8 @@ const FLAG_TRANSACTION: c_int = 1 << 1;
 const FLAG_PRIMARY: c_int = 1 << 2;
 const FLAG_LOADING: c_int = 1 << 13;
 const FILTER_NOT_SELF: c_int = 1;
+/// Without this, the server ignores `repl-diskless-load swapdb`.
+const OPTION_ASYNC_LOAD: c_int = 1 << 2;
 const REPLY_ERROR: c_int = 1;
 
 #[repr(C)]
@@ -65,6 +67,7 @@ macro_rules! functions {
 
 functions! {
     set_attributes = c"RedisModule_SetModuleAttribs": unsafe extern "C" fn(Opaque, *const c_char, c_int, c_int);
+    set_options = c"RedisModule_SetModuleOptions": unsafe extern "C" fn(Opaque, c_int);
     create_command = c"RedisModule_CreateCommand": unsafe extern "C" fn(Opaque, *const c_char, OnCommand, *const c_char, c_int, c_int, c_int) -> c_int;
     register_filter = c"RedisModule_RegisterCommandFilter": unsafe extern "C" fn(Opaque, OnFilter, c_int) -> Opaque;
     subscribe = c"RedisModule_SubscribeToServerEvent": unsafe extern "C" fn(Opaque, Event, OnEvent) -> c_int;
@@ -110,6 +113,7 @@ impl Server {
         unsafe {
             let functions = Functions::load(context)?;
             (functions.set_attributes)(context, name.as_ptr(), 1, 1);
+            (functions.set_options)(context, OPTION_ASYNC_LOAD);
             let ((command, on_command), flags) =
                 (hooks.command, c"admin fast allow-stale deny-script");
             let subscribe = |&(event, hook)| (functions.subscribe)(context, event, hook) == OK;

@@ -89,6 +89,8 @@ struct World {
     weather: Weather,
     now_ms: u64,
     hosts: Vec<Host>,
+    /// A database that is going to hang, and when.
+    stall: Option<(usize, u64)>,
     backbone: Backbone,
     /// When each arrives, from where, and where.
     messages: Vec<(u64, usize, usize, Message)>,
@@ -128,6 +130,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         messages: Vec::new(),
         cuts: BTreeMap::new(),
         confirmed: BTreeSet::new(),
+        stall: None,
         checked: 0,
         last_id: 0,
         counts: Counts::new(),

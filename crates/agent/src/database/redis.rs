@@ -296,7 +296,7 @@ impl Server {
     }
 
     async fn unpause(&mut self, clients: &mut Clients) -> io::Result<()> {
-        if clients.paused_until.is_some() {
+        if clients.paused_until.is_some_and(|it| boot_time() < it) {
             self.connection.call(&["CLIENT", "UNPAUSE"]).await?;
             clients.paused_until = None;
         }

@@ -481,6 +481,8 @@ impl Runner {
         let state = describe(&next.view.own);
         if describe(&self.published.send_replace(next).view.own) != state {
             log(&format!("{}: {state}", self.handle.set));
+            // A primary that has gone down waits to hear that the servers are there.
+            self.backbone.group_changed.notify_one();
         }
     }
 }

@@ -902,3 +902,24 @@ fn dead_primary_is_replaced_without_the_ttl_while_it_loads_or_its_agent_stops() 
     agent.signal(Signal::CONT);
     assert_eq!(set.redis(set.wait_primary(0), &["dbsize"]), "9000");
 }
+
+#[test]
+fn replicas_load_without_a_disk_and_are_repaired_after_the_primary_has_stalled() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    (set.nodes[1].redis, set.nodes[2].redis) = (None, None);
+    let stall = "local t = redis.call('time')[1] + 4 repeat until redis.call('time')[1] + 0 >= t";
+    set.redis(0, &["eval", stall, "0"]);
+    for n in 1..3 {
+        set.configure_redis(
+            n,
+            &(module() + "repl-diskless-load swapdb\ndbfilename none.rdb\n"),
+        );
+        set.start_redis(n);
+    }
+    assert_eq!(set.wait_well(), 0);
+    assert_eq!(set.redis(1, &["get", "first"]), "1");
+    assert!(!set.nodes[1].home.join("none.rdb").exists());
+}

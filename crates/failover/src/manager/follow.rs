@@ -136,7 +136,9 @@ impl Manager {
     }
 
     pub(super) fn polled(&self, now: Time) -> FencingToken {
-        match now < self.hosting.contact_at + CONTACT_TIMEOUT {
+        // Electing a copy that lags would lose writes that a working primary still has.
+        let lags = self.leader(now).is_some() && self.is_behind(now);
+        match now < self.hosting.contact_at + CONTACT_TIMEOUT && !lags {
             true => self.hosting.polled,
             false => FencingToken::ZERO,
         }

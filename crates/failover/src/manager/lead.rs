@@ -24,6 +24,8 @@ pub(super) struct Lead {
     pub(super) deadline: Time,
     /// Until when each follower answers no poll.
     promises: BTreeMap<Member, Time>,
+    /// When the database went down, and the end of the lease at that time.
+    down: Option<(Time, Time)>,
     handover: Option<Handover>,
     transition: Option<Transition>,
 }
@@ -234,17 +236,12 @@ impl Manager {
 
     /// Until when nobody else can be elected.
     pub(super) fn safe_until(&self) -> Time {
-        let lease = self.lead.as_ref().map_or(Time::ZERO, |it| self.lease(it));
-        lease.max(self.backed_until())
-    }
-
-    /// Until when promises alone prevent an election.
-    fn backed_until(&self) -> Time {
         let (Some(lead), Some(assignment)) = (&self.lead, &self.hosting.assignment) else {
             return Time::ZERO;
         };
         let promised = lead.promised_until(&assignment.set);
-        promised.min(lead.promised_until(next_set(assignment)))
+        self.lease(lead)
+            .max(promised.min(lead.promised_until(next_set(assignment))))
     }
 
     pub(super) fn serving(&self, now: Time) -> Option<Serving> {
@@ -276,12 +273,9 @@ impl Manager {
     }
 
     pub(super) fn step_lead(&mut self, now: Time) {
-        // Closing the session starts a poll as a release does, but the database can resume if that
-        // poll cannot succeed.
-        let is_dead = matches!(self.database.outage, Some(Outage::Stopped(_)));
-        let is_backed = self.backed_until() >= now + self.settings.ttl / 2;
-        if self.must_be_replaced(now) && !is_dead && is_backed {
-            self.go_on_without_session();
+        let down = self.is_down(now).then_some((now, self.hosting.lease.1));
+        if let Some(lead) = &mut self.lead {
+            lead.down = down.map(|it| lead.down.unwrap_or(it));
         }
         if self
             .lead
@@ -311,15 +305,47 @@ impl Manager {
             && self.is_member()
             && !follows
             && !self.can_replace(now, token)
-            && (!self.hosting.is_lost || now < self.safe_until())
+            && (!self.hosting.is_lost || now < self.safe_until() || self.is_cut_off(now))
             && !self.must_be_replaced(now)
             && !self.wishes.leaves_at.is_some_and(is_late)
     }
 
-    /// Without a lease, a database that is down keeps its tenure until a successor can be elected.
+    /// A database that is down may come back, so it keeps its tenure while no poll could succeed.
     fn must_be_replaced(&self, now: Time) -> bool {
-        let has_lease = self.lead.as_ref().is_none_or(|it| now < self.lease(it));
-        self.is_down(now) && has_lease && !self.wishes.is_paused
+        if !self.is_down(now) || self.wishes.is_paused {
+            return false;
+        }
+        self.lead.as_ref().is_none_or(|lead| {
+            let lease = self.lease(lead);
+            let has_heard =
+                |(since, old_lease)| self.hosting.contact_at >= since || lease > old_lease;
+            now < lease && lead.down.is_some_and(has_heard) && self.may_have_successor(now)
+        })
+    }
+
+    /// False if too many members have said that they could not answer a poll.
+    fn may_have_successor(&self, now: Time) -> bool {
+        let Some(set) = self.hosting.assignment.as_ref().map(|it| &it.set) else {
+            return true;
+        };
+        // A dead primary must make way for `accept-loss`.
+        let is_dead = matches!(self.database.outage, Some(Outage::Stopped(_)));
+        let may_answer = |member: &&Member| {
+            let peer = self
+                .peers
+                .get(&member.node)
+                .filter(|it| self.is_fresh(now, it));
+            peer.is_none_or(|Peer { status, .. }| {
+                let has_vote = status.position.is_some() && status.data == Some(member.data);
+                !status.is_cut_off && (has_vote || is_dead)
+            })
+        };
+        let others = || {
+            set.members
+                .iter()
+                .filter(|it| it.node != self.settings.node)
+        };
+        others().filter(may_answer).count() >= set.answers_needed().min(others().count())
     }
 
     pub(super) fn is_member(&self) -> bool {
@@ -341,6 +367,7 @@ impl Manager {
                     token,
                     deadline: Time::ZERO,
                     promises: BTreeMap::new(),
+                    down: None,
                     handover: None,
                     transition: None,
                 });

@@ -35,6 +35,9 @@ impl World {
     }
 
     pub(super) fn inflict_faults(&mut self) {
+        if let Some((at, _)) = self.stall.take_if(|(_, from_ms)| *from_ms <= self.now_ms) {
+            self.hosts[at].redis.stopped_until_ms = self.now_ms + 2 * TTL_MS;
+        }
         if !FAULTY_MS.contains(&self.now_ms) || self.random.u8(..80) > 0 {
             return;
         }
@@ -108,12 +111,13 @@ impl World {
         self.cuts.extend(links.map(|it| (it, FAULTY_MS.end)));
     }
 
-    /// The primary hangs for more than a TTL, and only its own host reaches the servers.
+    /// Only the primary's host reaches the servers, and later its database hangs.
     fn stall_without_successors(&mut self) {
         let Some(primary) = self.writable().next() else {
             return;
         };
-        self.hosts[primary].redis.stopped_until_ms = self.now_ms + 2 * TTL_MS;
+        // The others need 3 s to notice.
+        self.stall = Some((primary, self.now_ms + 3_000));
         let others = (0..HOSTS).filter(|it| *it != primary);
         self.cuts
             .extend(others.map(|at| ((at, SERVERS), FAULTY_MS.end)));
