@@ -235,13 +235,19 @@ impl Replay {
             self.rests.share(&mut kv);
             self.index.put(&key, |before| {
                 is_sound |= follows(&kv, before);
+                // A put with `ignore_value` took no copy, so a loaded state must not either.
+                if let Some(before) = before.filter(|it| it.value.has_bytes_of(&kv.value)) {
+                    kv.value = before.value.clone();
+                }
                 // All versions of a key share its bytes.
                 let key = before.map_or(kv.key, |before| before.key.clone());
                 KeyValue { key, ..kv }
             });
         } else {
-            is_sound |= self.index.live.contains_key(&key);
-            self.index.delete(key.clone(), revision);
+            let live = self.index.live.get(&key).map(|it| it.change.key());
+            is_sound |= live.is_some();
+            let shared = live.unwrap_or(&key).clone();
+            self.index.delete(shared, revision);
         }
         ensure(is_sound, || {
             format!("the change of {key:?} at revision {revision} does not follow the one before")
@@ -291,6 +297,20 @@ mod tests {
         );
         run(&mut store, &put("a", "4"));
         store
+    }
+
+    #[test]
+    fn equal_versions_of_a_key_share_their_bytes_after_loading() {
+        let value = "v".repeat(1_000);
+        let bytes = stored(&filled(&[("a", &value), ("a", &value)]));
+        let loaded: KvStore = postcard::from_bytes(&bytes).unwrap();
+        let places = Vec::from_iter(
+            loaded
+                .index
+                .changes(0)
+                .map(|it| it.version().value().as_ptr()),
+        );
+        assert_eq!(places, [places[0]; 2]);
     }
 
     #[test]

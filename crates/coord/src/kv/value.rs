@@ -26,6 +26,11 @@ impl Value {
     pub(crate) fn of_group(rest: Arc<Box<str>>) -> Self {
         Self(Form::OfGroup(rest))
     }
+
+    /// Whether both are whole values, and equal.
+    pub(super) fn has_bytes_of(&self, other: &Self) -> bool {
+        matches!((&self.0, &other.0), (Form::Whole(own), Form::Whole(theirs)) if own == theirs)
+    }
 }
 
 impl Default for Value {

@@ -169,15 +169,14 @@ pub(crate) fn boot(config: &ServerConfig) -> Result<Booted, BootError> {
     let identity = data_dir.identity();
     let seed = clock::random_bytes().map_err(BootError::Random)?;
     let key = MemberKey::from_seed(&data_dir.key_seed(seed)?);
-    let (log, recovered) = data_dir.open_log(LogOptions::default())?;
+    let (log, mut recovered) = data_dir.open_log(LogOptions::default())?;
     let snapshots = data_dir.open_snapshots()?;
     let disks = data_dir.disks()?;
-    let (meta, state) = load_snapshot(config.initial_configuration(), &snapshots, &recovered)?;
-    let entries = recovered
-        .records
-        .iter()
-        .map(decode_record)
+    // Each record is freed as it is decoded, and the state then reuses that memory.
+    let entries = (recovered.records.drain(..))
+        .map(|record| decode_record(&record))
         .collect::<Result<Vec<_>, _>>()?;
+    let (meta, state) = load_snapshot(config.initial_configuration(), &snapshots, &recovered)?;
     tracing::info!(
         cluster = %identity.cluster,
         epoch = identity.epoch.0,
