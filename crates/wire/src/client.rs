@@ -6,7 +6,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::dns::Name;
 use tokio_stream::{Stream, StreamExt};
 use tonic::metadata::{Ascii, MetadataValue};
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity, Uri};
 use tonic::{Request, Status};
 use tower::{ServiceExt, service_fn};
 
@@ -162,9 +162,17 @@ impl ApiClient {
         tcp.set_keepalive(Some(TCP_KEEP_ALIVE));
         // The endpoint's own timeout would include the look-up.
         tcp.set_connect_timeout(Some(options.connect_timeout));
-        let connector = service_fn(move |uri| {
+        let connector = service_fn(move |uri: Uri| {
             let (tcp, connected, began) = (tcp.clone(), connected.clone(), Instant::now());
-            async move { (tcp.oneshot(uri).await).inspect(|_| connected(began.elapsed())) }
+            let moved = Lookup::start(uri.host().unwrap_or_default()).moved();
+            async move {
+                let stream = tokio::select! {
+                    stream = tcp.clone().oneshot(uri.clone()) => stream,
+                    // The former address of a restarted pod never answers.
+                    () = moved => tcp.oneshot(uri).await,
+                };
+                stream.inspect(|_| connected(began.elapsed()))
+            }
         });
         Ok(Self::over(endpoint.connect_with_connector_lazy(connector)))
     }

@@ -13,6 +13,7 @@ mod proof;
 mod resolver;
 mod service;
 mod small_buffers;
+mod txn_size;
 
 pub use bytes::WireMessage;
 pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions};
@@ -21,7 +22,7 @@ pub use convert::{error_of, never_sent};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
 pub use resolver::resolve;
 pub use service::{grpc_timeout, refusal, routes};
-pub use small_buffers::SmallBuffers;
+pub use small_buffers::{BoundedDecoder, SmallBuffers};
 
 mod proto {
     #![expect(

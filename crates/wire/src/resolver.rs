@@ -77,6 +77,17 @@ impl Lookup {
         Self(host.subscribe())
     }
 
+    /// Ready once a look-up has replaced the addresses that are known at this call.
+    pub(crate) fn moved(mut self) -> impl Future<Output = ()> {
+        let known = self.0.borrow().addresses.clone();
+        async move {
+            let is_gone = |host: &Host| known.iter().any(|it| !host.addresses.contains(it));
+            if self.0.wait_for(is_gone).await.is_err() {
+                std::future::pending().await
+            }
+        }
+    }
+
     /// The addresses, with port 0. Only the first look-up of a name is awaited to its end.
     pub(crate) async fn addresses(mut self) -> io::Result<Vec<SocketAddr>> {
         let deadline = {
@@ -131,5 +142,13 @@ mod tests {
         assert_eq!(addresses().await.unwrap(), known);
         fail();
         assert_eq!(addresses().await.unwrap(), known);
+        let mut moved = std::pin::pin!(Lookup(host.subscribe()).moved());
+        assert!(
+            tokio::time::timeout(Duration::ZERO, &mut moved)
+                .await
+                .is_err()
+        );
+        host.send_modify(|it| it.finish(Ok(vec![([127, 0, 0, 2], 0).into()])));
+        moved.await;
     }
 }

@@ -3,11 +3,17 @@
 //! tonic gives each direction of each call 8 KiB. Most messages need a few hundred bytes, and
 //! thousands of calls and watches are open at a time.
 
+use std::any::TypeId;
 use std::marker::PhantomData;
 
+use bytes::Buf;
 use prost::Message;
-use tonic::codec::{BufferSettings, Codec};
+use tonic::Status;
+use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder};
 use tonic_prost::{ProstDecoder, ProstEncoder};
+
+use crate::etcd::etcdserverpb::TxnRequest;
+use crate::txn_size::has_too_many_entries;
 
 /// Initial size of a buffer. It grows with the message.
 const BUFFER_BYTES: usize = 512;
@@ -22,13 +28,38 @@ impl<T: Message + 'static, U: Message + Default + 'static> Codec for SmallBuffer
     type Encode = T;
     type Decode = U;
     type Encoder = ProstEncoder<T>;
-    type Decoder = ProstDecoder<U>;
+    type Decoder = BoundedDecoder<U>;
 
     fn encoder(&mut self) -> Self::Encoder {
         ProstEncoder::new(BufferSettings::new(BUFFER_BYTES, TOGETHER_BYTES))
     }
 
     fn decoder(&mut self) -> Self::Decoder {
-        ProstDecoder::new(BufferSettings::new(BUFFER_BYTES, TOGETHER_BYTES))
+        BoundedDecoder(ProstDecoder::new(BufferSettings::new(
+            BUFFER_BYTES,
+            TOGETHER_BYTES,
+        )))
+    }
+}
+
+/// Refuses a transaction that would take too much memory once it is decoded.
+#[derive(Debug)]
+pub struct BoundedDecoder<U>(ProstDecoder<U>);
+
+impl<U: Message + Default + 'static> Decoder for BoundedDecoder<U> {
+    type Item = U;
+    type Error = Status;
+
+    fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
+        if TypeId::of::<U>() == TypeId::of::<TxnRequest>() && has_too_many_entries(bytes.chunk()) {
+            return Err(Status::invalid_argument(
+                "etcdserver: too many operations in txn request",
+            ));
+        }
+        self.0.decode(bytes)
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        self.0.buffer_settings()
     }
 }

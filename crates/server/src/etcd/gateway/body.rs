@@ -10,13 +10,15 @@ use super::json::{self, Malformed};
 /// Largest body, or value of a stream: the largest request in base64, and its field names. The
 /// service checks the exact limit.
 pub(super) const BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Most fields and list items of one value. Each takes hundreds of bytes once it is parsed.
+const ITEMS_MAX: usize = 65_536;
 
 /// Why there is no next value.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Trouble {
     /// The body is not valid JSON.
     Malformed(Malformed),
-    /// The body exceeds [`BYTES_MAX`].
+    /// The body exceeds [`BYTES_MAX`] or [`ITEMS_MAX`].
     TooLarge,
     /// The caller disconnected.
     Gone,
@@ -59,6 +61,9 @@ impl Values {
                 .count();
             self.buffer.advance(blank);
             if !self.buffer.is_empty() && (may_be_whole || self.ended) {
+                if has_too_many_items(&self.buffer) {
+                    return Err(Trouble::TooLarge);
+                }
                 let mut values =
                     serde_json::Deserializer::from_slice(&self.buffer).into_iter::<Json>();
                 match values.next() {
@@ -98,6 +103,12 @@ impl Values {
     }
 }
 
+/// Counts punctuation, of which keys and values have none: they are in base64.
+fn has_too_many_items(json: &[u8]) -> bool {
+    let marks = json.iter().filter(|it| matches!(it, b',' | b'{' | b'['));
+    json.len() > ITEMS_MAX && marks.count() > ITEMS_MAX
+}
+
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
@@ -131,6 +142,8 @@ mod tests {
         assert_eq!(only, Ok(Some(serde_json::json!({}))));
         let cut = values(&["{\"a\":"]).only().await;
         assert_eq!(cut, Err(Trouble::Malformed("unexpected EOF".to_owned())));
+        let dense = format!("[{}0]", "0,".repeat(ITEMS_MAX)).leak();
+        assert_eq!(values(&[dense]).only().await, Err(Trouble::TooLarge));
         let large = "x".repeat(BYTES_MAX / 2 + 1).leak();
         let large = values(&[large, large]).only().await;
         assert_eq!(large, Err(Trouble::TooLarge));
