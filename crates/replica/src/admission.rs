@@ -45,15 +45,18 @@ pub enum Class {
     RangeReads,
     /// Watches that read old changes.
     CatchUps,
+    /// Hashing and comparing passwords.
+    Logins,
 }
 
 impl Class {
     /// All classes, in the order of their numbers.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::Writes,
         Self::BulkWrites,
         Self::RangeReads,
         Self::CatchUps,
+        Self::Logins,
     ];
 
     /// Its name in metrics.
@@ -64,6 +67,7 @@ impl Class {
             Self::BulkWrites => "bulk_writes",
             Self::RangeReads => "range_reads",
             Self::CatchUps => "catch_ups",
+            Self::Logins => "logins",
         }
     }
 
@@ -74,7 +78,7 @@ impl Class {
         match self {
             Self::Writes | Self::BulkWrites => WINDOW_BYTES * trips.clamp(1, ROUND_TRIPS_MAX),
             // The other half is for everything else.
-            Self::RangeReads => processors.div_ceil(2) as u64,
+            Self::RangeReads | Self::Logins => processors.div_ceil(2) as u64,
             // These also wait for their clients.
             Self::CatchUps => processors as u64 * 2,
         }

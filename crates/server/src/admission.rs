@@ -170,7 +170,7 @@ impl Drop for Waiting<'_> {
 }
 
 pub(crate) struct Admission {
-    shares: [Arc<Share>; 4],
+    shares: [Arc<Share>; Class::ALL.len()],
     memory: Memory,
     reserved_bytes: Arc<AtomicUsize>,
     request_bytes: AtomicUsize,
@@ -251,6 +251,11 @@ impl Admission {
     /// encoded.
     pub(crate) async fn admit_read(&self, user: &Principal) -> Result<Seat, Refusal> {
         self.admit(Class::RangeReads, user, Cost::READ).await
+    }
+
+    /// Waits until a password may be hashed.
+    pub(crate) async fn admit_login(&self, user: &Principal) -> Result<Seat, Refusal> {
+        self.admit(Class::Logins, user, Cost::READ).await
     }
 
     /// Refuses a read's answer while memory is short, if it is bulk or others wait unread.

@@ -56,7 +56,7 @@ struct Caller {
 }
 
 struct Server {
-    classes: [(FairQueue<usize>, Strain); 4],
+    classes: [(FairQueue<usize>, Strain); Class::ALL.len()],
     is_lost: bool,
 }
 

@@ -203,7 +203,7 @@ impl Auth for Etcd {
         let request = request.into_inner();
         let password = match request.options {
             Some(options) if options.no_password => None,
-            _ => Some(self.passwords.hash(&request.name, request.password).await?),
+            _ => Some(self.passwords.hash(request.password).await?),
         };
         let name = request.name;
         let change = AuthChange::AddUser { name, password };
@@ -254,7 +254,7 @@ impl Auth for Etcd {
         self.consult(&request, AuthStore::check_admin).await?;
         let request = request.into_inner();
         let name = request.name;
-        let password = self.passwords.hash(&name, request.password).await?;
+        let password = self.passwords.hash(request.password).await?;
         let change = AuthChange::ChangePassword { name, password };
         let header = self.change_as(&caller, change).await?;
         Ok(Response::new(pb::AuthUserChangePasswordResponse { header }))

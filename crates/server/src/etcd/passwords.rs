@@ -1,11 +1,12 @@
-//! Hashes and compares passwords with bcrypt. Each costs as much as a thousand puts, so they are
-//! admitted like range reads. etcd's clients log in for each stream of keep-alives, so one user's
+//! Hashes and compares passwords with bcrypt. Each costs as much as a thousand puts, so they have
+//! a class of their own. etcd's clients log in for each stream of keep-alives, so one user's
 //! logins must not hold up another's.
 //!
 //! A password in clear text never leaves this process, and is never logged.
 
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::time::{Duration, Instant};
 
 use quorate_coord::kv::Secret;
 use quorate_types::Principal;
@@ -16,6 +17,10 @@ use crate::admission::Admission;
 
 /// bcrypt ignores the rest of a longer password.
 const PASSWORD_BYTES_MAX: usize = 72;
+const VERIFIED_MAX: usize = 65_536;
+/// After a wrong password, a user's logins all queue for this long. Otherwise a guesser could take
+/// each wait for a failure, and try passwords without paying for bcrypt.
+const DISTRUST_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub(super) struct Passwords {
@@ -25,6 +30,7 @@ pub(super) struct Passwords {
     /// Compared with the password of an unknown user, so that the time taken does not reveal which
     /// users exist.
     nobody: Arc<OnceLock<Secret>>,
+    verified: Arc<Verified>,
 }
 
 impl Passwords {
@@ -34,6 +40,7 @@ impl Passwords {
             token_ttl,
             admission,
             nobody: Arc::default(),
+            verified: Arc::default(),
         }
     }
 
@@ -45,14 +52,14 @@ impl Passwords {
     ///
     /// # Errors
     /// The password is too long, or too many requests wait.
-    pub(super) async fn hash(&self, user: &str, password: String) -> Result<Secret, Status> {
+    pub(super) async fn hash(&self, password: String) -> Result<Secret, Status> {
         if password.len() > PASSWORD_BYTES_MAX {
             return Err(Status::invalid_argument(format!(
                 "bcrypt: password length exceeds {PASSWORD_BYTES_MAX} bytes"
             )));
         }
         let cost = self.cost;
-        self.aside(user, move || hash(&password, cost)).await
+        self.aside(None, move || hash(&password, cost)).await
     }
 
     /// Whether the password has the stored hash; false for `None`.
@@ -62,26 +69,31 @@ impl Passwords {
         password: String,
         stored: Option<Secret>,
     ) -> Result<bool, Status> {
-        let (cost, nobody) = (self.cost, Arc::clone(&self.nobody));
-        self.aside(user, move || {
-            let is_somebody = stored.is_some();
-            let stored = stored.unwrap_or_else(|| nobody.get_or_init(|| hash("", cost)).clone());
-            let matches = std::str::from_utf8(stored.as_bytes())
-                .is_ok_and(|stored| bcrypt::verify(password, stored).unwrap_or(false));
-            matches && is_somebody
-        })
-        .await
+        let Some(stored) = stored else {
+            let (cost, nobody) = (self.cost, Arc::clone(&self.nobody));
+            let compare = move || verify(&password, nobody.get_or_init(|| hash("", cost)));
+            return self.aside(None, compare).await.map(|_| false);
+        };
+        if self.verified.may_skip_queue(&password, &stored) {
+            return Ok(true);
+        }
+        let verified = Arc::clone(&self.verified);
+        self.aside(Some(user), move || verified.verify(&password, &stored))
+            .await
     }
 
+    /// All work for no existing user has one share, or each new name would get its own.
     async fn aside<T: Send + 'static>(
         &self,
-        user: &str,
+        user: Option<&str>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Status> {
-        let user = Principal::new(user).unwrap_or_else(|_| crate::tls::anonymous());
+        let user = user
+            .and_then(|it| Principal::new(it).ok())
+            .unwrap_or_else(crate::tls::anonymous);
         let seat = self
             .admission
-            .admit_read(&user)
+            .admit_login(&user)
             .await
             .map_err(errors::of_refusal)?;
         let done = tokio::task::spawn_blocking(move || {
@@ -91,6 +103,61 @@ impl Passwords {
         done.await
             .map_err(|_| Status::internal("quorate: hashing failed; see the server's log"))
     }
+}
+
+/// Digests of the passwords that have matched, each with its stored hash. When a server restarts,
+/// all its clients log in elsewhere, and their leases would not outlast a bcrypt for each.
+#[derive(Default)]
+struct Verified(Mutex<BTreeMap<[u8; 32], Known>>);
+
+struct Known {
+    digest: blake3::Hash,
+    failed_at: Option<Instant>,
+}
+
+impl Verified {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], Known>> {
+        self.0.lock().expect("no holder of this lock panics")
+    }
+
+    fn key_and_digest(password: &str, stored: &Secret) -> ([u8; 32], blake3::Hash) {
+        let key = blake3::hash(stored.as_bytes()).into();
+        (key, blake3::keyed_hash(&key, password.as_bytes()))
+    }
+
+    fn may_skip_queue(&self, password: &str, stored: &Secret) -> bool {
+        let (key, digest) = Self::key_and_digest(password, stored);
+        self.lock().get_mut(&key).is_some_and(|known| {
+            if known.digest != digest {
+                known.failed_at = Some(Instant::now());
+                return false;
+            }
+            known
+                .failed_at
+                .is_none_or(|at| at.elapsed() > DISTRUST_TIME)
+        })
+    }
+
+    fn verify(&self, password: &str, stored: &Secret) -> bool {
+        let (key, digest) = Self::key_and_digest(password, stored);
+        if self.lock().get(&key).is_some_and(|it| it.digest == digest) {
+            return true;
+        }
+        let matches = verify(password, stored);
+        if matches {
+            let (mut all, failed_at) = (self.lock(), None);
+            if all.len() == VERIFIED_MAX {
+                all.clear();
+            }
+            all.insert(key, Known { digest, failed_at });
+        }
+        matches
+    }
+}
+
+fn verify(password: &str, stored: &Secret) -> bool {
+    let stored = std::str::from_utf8(stored.as_bytes());
+    stored.is_ok_and(|stored| bcrypt::verify(password, stored).unwrap_or(false))
 }
 
 fn hash(password: &str, cost: u32) -> Secret {
@@ -112,16 +179,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_login_passes_the_flood_of_another_user() {
+    async fn a_login_passes_a_flood_under_many_names() {
         let passwords = start();
-        let login = |user| passwords.matches(user, String::new(), None);
-        let flood = futures_util::future::join_all((0..1_000).map(|_| login("batch")));
+        let login =
+            async |user: String, stored| passwords.matches(&user, String::new(), stored).await;
+        let flood =
+            futures_util::future::join_all((0..1_000).map(|n| login(format!("u{n}"), None)));
         let mut flood = std::pin::pin!(tokio::task::unconstrained(flood));
         assert!((&mut flood).now_or_never().is_none());
         tokio::select! {
             biased;
             _ = flood => panic!("the flood went first"),
-            quiet = login("app") => assert!(quiet.is_ok()),
+            quiet = login("app".into(), Some(hash("", 4))) => assert!(quiet.is_ok()),
         }
     }
 
@@ -129,15 +198,15 @@ mod tests {
     async fn a_password_of_which_only_a_part_would_count_is_refused() {
         let passwords = start();
         let longest = "x".repeat(PASSWORD_BYTES_MAX);
-        assert!(passwords.hash("u", longest.clone()).await.is_ok());
-        let refused = passwords.hash("u", longest + "y").await.unwrap_err();
+        assert!(passwords.hash(longest.clone()).await.is_ok());
+        let refused = passwords.hash(longest + "y").await.unwrap_err();
         assert_eq!(refused.code(), tonic::Code::InvalidArgument);
     }
 
     #[tokio::test]
     async fn a_password_matches_its_own_hash_only() {
         let passwords = start();
-        let hash = passwords.hash("u", "secret".to_owned()).await.unwrap();
+        let hash = passwords.hash("secret".to_owned()).await.unwrap();
         let matches = async |password: &str, stored: Option<&Secret>| {
             passwords
                 .matches("u", password.to_owned(), stored.cloned())
@@ -145,7 +214,17 @@ mod tests {
                 .unwrap()
         };
         assert!(matches("secret", Some(&hash)).await);
+        assert!(passwords.verified.may_skip_queue("secret", &hash));
         assert!(!matches("Secret", Some(&hash)).await);
+        assert!(matches("secret", Some(&hash)).await);
+        assert!(!matches("secret", Some(&super::hash("changed", 4))).await);
+        assert!(
+            passwords
+                .verified
+                .lock()
+                .values()
+                .all(|it| it.failed_at.is_some())
+        );
         assert!(!matches("", None).await, "nobody has no password");
         // Hashes written by Go's bcrypt: those moved over from etcd still work.
         let of_etcd = b"$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW".as_slice();
