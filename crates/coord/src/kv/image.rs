@@ -235,10 +235,6 @@ impl Replay {
             self.rests.share(&mut kv);
             self.index.put(&key, |before| {
                 is_sound |= follows(&kv, before);
-                // A put with `ignore_value` took no copy, so a loaded state must not either.
-                if let Some(before) = before.filter(|it| it.value.has_bytes_of(&kv.value)) {
-                    kv.value = before.value.clone();
-                }
                 // All versions of a key share its bytes.
                 let key = before.map_or(kv.key, |before| before.key.clone());
                 KeyValue { key, ..kv }
@@ -300,17 +296,15 @@ mod tests {
     }
 
     #[test]
-    fn equal_versions_of_a_key_share_their_bytes_after_loading() {
+    fn equal_versions_of_a_key_share_their_bytes_before_and_after_loading() {
         let value = "v".repeat(1_000);
-        let bytes = stored(&filled(&[("a", &value), ("a", &value)]));
-        let loaded: KvStore = postcard::from_bytes(&bytes).unwrap();
-        let places = Vec::from_iter(
-            loaded
-                .index
-                .changes(0)
-                .map(|it| it.version().value().as_ptr()),
-        );
-        assert_eq!(places, [places[0]; 2]);
+        let live = filled(&[("a", &value), ("a", &value)]);
+        let loaded: KvStore = postcard::from_bytes(&stored(&live)).unwrap();
+        for store in [live, loaded] {
+            let versions = store.index.changes(0).map(KvChange::version);
+            let places = Vec::from_iter(versions.map(|it| it.value().as_ptr()));
+            assert_eq!(places, [places[0]; 2]);
+        }
     }
 
     #[test]

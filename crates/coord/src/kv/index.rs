@@ -61,8 +61,12 @@ impl Index {
     pub(super) fn put(&mut self, key: &[u8], make: impl FnOnce(Option<&KeyValue>) -> KeyValue) {
         let history = &mut self.histories[history_of(key)];
         if let Some(live) = self.live.get_mut(key) {
-            let change = KvChange::Put(make(Some(live.version())));
-            let put = history.file(change, Some(live));
+            let mut kv = make(Some(live.version()));
+            // `ignore_value` takes no copy, and a state must be as large loaded as it was live.
+            if kv.value.has_bytes_of(&live.version().value) {
+                kv.value = live.version().value.clone();
+            }
+            let put = history.file(KvChange::Put(kv), Some(live));
             let before = std::mem::replace(live, put.clone());
             self.account(Some(before.version()), &put.change);
         } else {
