@@ -153,9 +153,9 @@ impl ApiClient {
             return Ok(Self::over(endpoint.connect_lazy()));
         }
         // A session that has to change its server has no time for a first look-up.
-        drop(endpoint.uri().host().map(Lookup::start));
+        let lookup = Lookup::start(endpoint.uri().host().unwrap_or_default());
         let mut tcp = HttpConnector::new_with_resolver(service_fn(async |name: Name| {
-            (Lookup::start(name.as_str()).addresses().await).map(Vec::into_iter)
+            (Lookup::start(name.as_str()).live_addresses().await).map(Vec::into_iter)
         }));
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
@@ -164,7 +164,7 @@ impl ApiClient {
         tcp.set_connect_timeout(Some(options.connect_timeout));
         let connector = service_fn(move |uri: Uri| {
             let (tcp, connected, began) = (tcp.clone(), connected.clone(), Instant::now());
-            let moved = Lookup::start(uri.host().unwrap_or_default()).moved();
+            let moved = lookup.clone().moved();
             async move {
                 let stream = tokio::select! {
                     stream = tcp.clone().oneshot(uri.clone()) => stream,

@@ -2,6 +2,7 @@
 //! silent name server takes longer than a session lasts.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::Mutex;
@@ -12,7 +13,9 @@ use tokio::sync::watch;
 /// Least time between two look-ups of one name.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a look-up may take before the last known addresses are used.
-const FRESH_WAIT: Duration = Duration::from_millis(30);
+const FRESH_WAIT: Duration = Duration::from_millis(200);
+/// A server's former address may go to another cluster, so clients must not remember it for long.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 const HOSTS_MAX: usize = 4_096;
 
 static HOSTS: Mutex<BTreeMap<String, watch::Sender<Host>>> = Mutex::new(BTreeMap::new());
@@ -21,10 +24,12 @@ static HOSTS: Mutex<BTreeMap<String, watch::Sender<Host>>> = Mutex::new(BTreeMap
 struct Host {
     /// The last addresses that were found, with port 0.
     addresses: Vec<SocketAddr>,
-    /// Why the last look-up failed.
+    /// Why the last look-up failed, or empty.
     error: String,
     asked_at: Option<Instant>,
     is_pending: bool,
+    /// Whether a thread repeats the look-up.
+    is_refreshed: bool,
 }
 
 impl Host {
@@ -38,16 +43,54 @@ impl Host {
         is_due
     }
 
+    /// Whether a name server has said that the name does not exist. The standard library has only
+    /// the words of glibc or musl for that.
+    fn is_unknown(&self) -> bool {
+        let words = [
+            "not known",
+            "No address",
+            "does not resolve",
+            "no usable address",
+        ];
+        words.iter().any(|it| self.error.contains(it))
+    }
+
     fn finish(&mut self, found: io::Result<Vec<SocketAddr>>) {
         self.is_pending = false;
         match found {
-            Ok(addresses) => self.addresses = addresses,
+            Ok(addresses) => (self.addresses, self.error) = (addresses, String::new()),
             Err(error) => self.error = error.to_string(),
         }
     }
 }
 
-/// A look-up. Dropping it does not stop it.
+/// Finishes the look-up that has begun. One thread repeats it for as long as a [`Lookup`] exists.
+fn look_up(name: &str, host: &watch::Sender<Host>) {
+    let ask = || {
+        let found = (name, 0).to_socket_addrs().map(Vec::from_iter);
+        host.send_modify(|it| it.finish(found));
+    };
+    ask();
+    if !host.send_if_modified(|it| !std::mem::replace(&mut it.is_refreshed, true)) {
+        return;
+    }
+    loop {
+        std::thread::sleep(REFRESH_INTERVAL);
+        let is_wanted = host.send_if_modified(|it| {
+            it.is_refreshed = host.receiver_count() > 0;
+            it.is_refreshed
+        });
+        if !is_wanted {
+            return;
+        }
+        if host.send_if_modified(Host::begin) {
+            ask();
+        }
+    }
+}
+
+/// Keeps the addresses of a name up to date.
+#[derive(Clone)]
 pub(crate) struct Lookup(watch::Receiver<Host>);
 
 impl Lookup {
@@ -63,18 +106,16 @@ impl Lookup {
         }
         let name = name.to_owned();
         let host = hosts.entry(name.clone()).or_default();
+        let lookup = Self(host.subscribe());
         if host.send_if_modified(Host::begin) {
             let shared = host.clone();
             // A blocking task would hold up the end of its runtime.
-            let spawned = std::thread::Builder::new().spawn(move || {
-                let found = (name, 0).to_socket_addrs().map(Vec::from_iter);
-                shared.send_modify(|it| it.finish(found));
-            });
+            let spawned = std::thread::Builder::new().spawn(move || look_up(&name, &shared));
             if let Err(error) = spawned {
                 host.send_modify(|it| it.finish(Err(error)));
             }
         }
-        Self(host.subscribe())
+        lookup
     }
 
     /// Ready once a look-up has replaced the addresses that are known at this call.
@@ -88,8 +129,22 @@ impl Lookup {
         }
     }
 
+    /// Like [`addresses`](Self::addresses), but none for a name that has ceased to exist: unlike a
+    /// peer, a client does not check whom it has reached.
+    pub(crate) async fn live_addresses(self) -> io::Result<Vec<SocketAddr>> {
+        let mut addresses = self.clone().addresses().await?;
+        // One name may stand for all servers, and a new connection is to find another one.
+        let order = RandomState::new();
+        addresses.sort_by_key(|it| order.hash_one(it));
+        let host = self.0.borrow();
+        match host.is_unknown() {
+            true => Err(io::Error::other(host.error.clone())),
+            false => Ok(addresses),
+        }
+    }
+
     /// The addresses, with port 0. Only the first look-up of a name is awaited to its end.
-    pub(crate) async fn addresses(mut self) -> io::Result<Vec<SocketAddr>> {
+    async fn addresses(mut self) -> io::Result<Vec<SocketAddr>> {
         let deadline = {
             let host = self.0.borrow();
             let asked_at = host.asked_at.filter(|_| !host.addresses.is_empty());
@@ -134,14 +189,19 @@ mod tests {
         assert!(known[0].ip().is_loopback() && known[0].port() == 7);
         let host = watch::Sender::new(Host::default());
         let addresses = || Lookup(host.subscribe()).addresses();
-        let fail = || host.send_modify(|it| it.finish(Err(io::Error::other("no such name"))));
+        let fail =
+            || host.send_modify(|it| it.finish(Err(io::Error::other("Name or service not known"))));
         fail();
-        assert_eq!(addresses().await.unwrap_err().to_string(), "no such name");
+        assert_eq!(
+            addresses().await.unwrap_err().to_string(),
+            "Name or service not known"
+        );
         host.send_modify(|it| it.finish(Ok(known.clone())));
         assert!(host.send_if_modified(Host::begin));
         assert_eq!(addresses().await.unwrap(), known);
         fail();
         assert_eq!(addresses().await.unwrap(), known);
+        assert!(Lookup(host.subscribe()).live_addresses().await.is_err());
         let mut moved = std::pin::pin!(Lookup(host.subscribe()).moved());
         assert!(
             tokio::time::timeout(Duration::ZERO, &mut moved)
