@@ -18,7 +18,7 @@ use quorate_types::{
 use crate::driver::{Log, Observation, Order, Outage, Role};
 use crate::status::{Question, Serving, Status};
 use crate::stored::Stored;
-use follow::Poll;
+use follow::{Poll, REJOIN_TIMEOUT};
 use lead::{Lead, Stopping};
 use sync::SyncState;
 
@@ -117,7 +117,7 @@ struct Hosting {
 #[derive(Debug, Default)]
 struct Gossip {
     asked_at: Option<Time>,
-    told: ([FencingToken; 2], Option<Serving>, usize, bool),
+    told: ([FencingToken; 2], Option<Serving>, usize, [bool; 2]),
 }
 
 /// Manages one database.
@@ -144,6 +144,8 @@ pub struct Manager {
     stopping: Option<Stopping>,
     stopped: FencingToken,
     promised_until: Time,
+    /// Until when replicas with less data are to wait for this former primary's answer.
+    rejoins_until: Time,
     sync: SyncState,
     outputs: Vec<Output>,
 }
@@ -165,6 +167,7 @@ impl Manager {
             stopping: (stored.led > FencingToken::ZERO).then(|| Stopping::inherited(&stored, now)),
             stopped: FencingToken::ZERO,
             promised_until: now + Duration::from_millis(promised),
+            rejoins_until: Time::ZERO,
             sync: SyncState::default(),
             outputs: Vec::new(),
             stored,
@@ -271,6 +274,9 @@ impl Manager {
         self.note_observation(now);
         self.step_lead(now);
         if self.hosting.is_lost && self.lead.is_none() {
+            if self.stopping.is_some() && self.polled(now) > FencingToken::ZERO {
+                self.rejoins_until = now + REJOIN_TIMEOUT;
+            }
             self.hosting = Hosting::default();
         }
         self.answer_poll(now);
@@ -470,7 +476,10 @@ impl Manager {
             [self.stopped, self.polled(now)],
             self.serving(now),
             self.stored.lineages.len(),
-            self.problem(now).is_none() && self.is_connected(now),
+            [
+                self.problem(now).is_none() && self.is_connected(now),
+                now < self.rejoins_until,
+            ],
         );
         let has_news = news != self.gossip.told;
         if has_news || (self.gossip.asked_at).is_none_or(|at| now >= at + self.ask_interval()) {

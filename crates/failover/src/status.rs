@@ -72,6 +72,9 @@ pub struct Status {
     /// Whether it has not heard from the servers for some seconds.
     #[serde(default)]
     pub is_cut_off: bool,
+    /// Whether it is a former primary that is about to answer the poll in a new session.
+    #[serde(default)]
+    pub is_rejoining: bool,
     /// The histories that it knows.
     pub lineages: Vec<Lineage>,
     /// The promise that the question asked for, if it is given.

@@ -51,7 +51,8 @@ pub(super) async fn publish(mut database: Handle, events: Sender<Event>) {
             let old = spaced(old.as_deref().unwrap_or(address));
             send("+switch-master", format!("{set} {old} {}", spaced(address)));
         }
-        let next = replicas(&published).filter(|(_, it)| is_usable(it, Some(address)));
+        let next =
+            replicas(&published).filter(|(_, it)| !it.is_hidden && is_usable(it, Some(address)));
         let next: BTreeSet<_> = next.map(|(address, _)| address.to_owned()).collect();
         let about = |it: &String| format!("slave {it} {} @ {set} {}", spaced(it), spaced(address));
         if next != usable {

@@ -459,7 +459,7 @@ async fn add(context: &Context, args: &NodeArgs) -> anyhow::Result<u8> {
     };
     set.wait(context, "it has not joined", has_joined).await?;
     let said = format!(
-        "{node} is a member; `quorate redis status {}` shows when it is in sync",
+        "{node} is a member; a failover may have to wait while it loads its copy, and `quorate redis status {}` shows when it is in sync",
         set.name
     );
     context.done(
@@ -478,7 +478,7 @@ async fn remove(context: &Context, args: &NodeArgs) -> anyhow::Result<u8> {
     let has_left = |all: &[(NodeName, ReplicaStatus)]| all.iter().all(|(it, _)| *it != node);
     set.wait(
         context,
-        "it has not left; if its agent is down, stop its Redis",
+        "it has not left: the others must be in sync, and if its agent is down, its Redis must be stopped",
         has_left,
     )
     .await?;

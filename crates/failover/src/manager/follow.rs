@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_types::{FencingToken, PollAnswer, ReplicaReport, TenureId, Time};
+use quorate_types::{DataPosition, FencingToken, PollAnswer, ReplicaReport, TenureId, Time};
 
 use super::{Manager, Output, Peer, Settings};
 use crate::driver::{Order, Role};
@@ -13,6 +13,10 @@ use crate::status::{Promise, Question, Serving, Status};
 const LINEAGE_TIMEOUT: Duration = Duration::from_millis(500);
 /// A node that has not heard from the servers for this long is not expected to answer a poll.
 const CONTACT_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long a replica waits for the answer of a former primary that has more data.
+pub(super) const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// The head start that an answer gets over those with less data.
+const ANSWER_TIME: Duration = Duration::from_millis(150);
 
 #[derive(Debug)]
 pub(super) struct Poll {
@@ -161,6 +165,19 @@ impl Manager {
         peers.filter(is_ready).count() + usize::from(own) >= set.answers_needed().max(1)
     }
 
+    /// The first answers that suffice decide a poll, so copies with more data should give them.
+    fn answer_delay(&self, now: Time, own: DataPosition) -> Duration {
+        let needs_all_replicas =
+            (self.hosting.assignment.as_ref()).is_none_or(|it| it.set.acks <= 1);
+        let delay = |peer: &Peer| match peer.status.position > Some(own) && self.is_fresh(now, peer)
+        {
+            true if peer.status.is_rejoining => REJOIN_TIMEOUT,
+            true if !needs_all_replicas => ANSWER_TIME,
+            _ => Duration::ZERO,
+        };
+        self.peers.values().map(delay).max().unwrap_or_default()
+    }
+
     pub(super) fn answer_poll(&mut self, now: Time) {
         let leader = self
             .hosting
@@ -202,6 +219,10 @@ impl Manager {
         if self.hosting.assignment.as_ref().and_then(|it| it.standing) != Some(data) {
             return;
         }
+        if now < free_at + self.answer_delay(now, position) {
+            return;
+        }
+        self.rejoins_until = self.rejoins_until.min(now + ANSWER_TIME);
         let tenure = self.hosting.poll.take().expect("it was found above").tenure;
         self.stored.promise = None;
         let answer = PollAnswer::of_copy(data, position, self.stored.confirmed);

@@ -14,6 +14,8 @@ use crate::stored::Stored;
 
 /// How long a handover waits for its successor. Clients' writes may wait as long.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a hung primary without a successor keeps its tenure. That blocks `accept-loss`.
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// A duration on another clock may be shorter by this part: twice the bound on clock rates.
 const DRIFT_DIVISOR: u32 = 50;
 
@@ -48,6 +50,8 @@ struct Transition {
     /// The position that the new members must reach, and when it was read.
     barrier: Option<(DataPosition, Time)>,
     is_confirmed: bool,
+    /// Whether members that leave replicate again, because those that stay do not keep up.
+    is_suspended: bool,
 }
 
 /// A tenure whose database may still take writes.
@@ -113,8 +117,11 @@ fn next_set(assignment: &Assignment) -> &ReplicaSet {
 /// The nodes that may replicate. `WAIT` counts every replica, so only members are admitted. A
 /// member's node with a new copy is too, because a poll then needs all the other members. So are
 /// the newcomers of a set that is too small to acknowledge a write.
-fn admitted(assignment: &Assignment) -> Vec<NodeName> {
+fn admitted(assignment: &Assignment, transition: Option<&Transition>) -> Vec<NodeName> {
     let set = &assignment.set;
+    if transition.is_some_and(|it| it.is_suspended && it.version == assignment.version) {
+        return set.members.iter().map(|it| it.node.clone()).collect();
+    }
     let is_founding = set.members.len() <= set.acks as usize;
     let nodes = next_set(assignment).members.iter().map(|it| &it.node);
     let nodes = nodes.filter(|it| is_founding || set.member_on(it).is_some());
@@ -251,7 +258,7 @@ impl Manager {
         let is_primary = matches!(seen.it.role, Role::Primary | Role::Quiesced);
         (is_primary && now < self.safe_until()).then(|| Serving {
             token: lead.token,
-            admitted: admitted(assignment),
+            admitted: admitted(assignment, lead.transition.as_ref()),
             ports: self.stored.ports.clone(),
             is_handing_over: lead.is_handing_over(),
             is_on_promises: now >= self.lease(lead),
@@ -319,7 +326,13 @@ impl Manager {
             let lease = self.lease(lead);
             let has_heard =
                 |(since, old_lease)| self.hosting.contact_at >= since || lease > old_lease;
-            now < lease && lead.down.is_some_and(has_heard) && self.may_have_successor(now)
+            let is_dead = matches!(self.database.outage, Some(Outage::Stopped(_)));
+            let is_overdue = lead
+                .down
+                .is_some_and(|(since, _)| now >= since + STALL_TIMEOUT);
+            now < lease
+                && lead.down.is_some_and(has_heard)
+                && (is_dead || is_overdue || self.may_have_successor(now))
         })
     }
 
@@ -328,8 +341,6 @@ impl Manager {
         let Some(set) = self.hosting.assignment.as_ref().map(|it| &it.set) else {
             return true;
         };
-        // A dead primary must make way for `accept-loss`.
-        let is_dead = matches!(self.database.outage, Some(Outage::Stopped(_)));
         let may_answer = |member: &&Member| {
             let peer = self
                 .peers
@@ -337,7 +348,7 @@ impl Manager {
                 .filter(|it| self.is_fresh(now, it));
             peer.is_none_or(|Peer { status, .. }| {
                 let has_vote = status.position.is_some() && status.data == Some(member.data);
-                !status.is_cut_off && (has_vote || is_dead)
+                !status.is_cut_off && has_vote
             })
         };
         let others = || {
@@ -443,6 +454,20 @@ impl Manager {
         }
     }
 
+    /// Whether `WAIT` depends on a live member that is to leave.
+    fn needs_leavers(&self, now: Time, set: &ReplicaSet, next: &ReplicaSet) -> bool {
+        let fresh = self.peers.values().filter(|it| self.is_fresh(now, it));
+        let live = fresh
+            .map(|it| &it.status)
+            .filter(|it| it.position.is_some() && set.member_on(&it.node).is_some());
+        let (staying, leaving): (Vec<_>, Vec<_>) =
+            live.partition(|it| next.member_on(&it.node).is_some());
+        let keeps_up =
+            |it: &&Status| it.role.as_ref().is_some_and(Role::is_linked) && !it.is_behind();
+        let needed = (next.acks as usize).min(next.members.len().saturating_sub(1));
+        !leaving.is_empty() && staying.into_iter().filter(keeps_up).count() < needed
+    }
+
     /// Confirms a change of members once enough of the new ones have all earlier writes.
     fn step_transition(&mut self, now: Time) {
         let (Some(lead), Some(assignment)) = (&mut self.lead, &self.hosting.assignment) else {
@@ -459,7 +484,17 @@ impl Manager {
                 since: now,
                 barrier: None,
                 is_confirmed: false,
+                is_suspended: false,
             });
+        let is_overdue = transition.is_suspended || now >= transition.since + self.settings.ttl;
+        transition.is_suspended = is_overdue
+            && !transition.is_confirmed
+            && self.needs_leavers(now, &assignment.set, next);
+        if transition.is_suspended {
+            (transition.since, transition.barrier) = (now, None);
+            self.lead.as_mut().expect("it was found above").transition = Some(transition);
+            return;
+        }
         let followers = |since: Time| {
             let peers = self.peers.values().filter(move |it| it.asked_at >= since);
             let is_next = |peer: &&Peer| {

@@ -22,6 +22,7 @@ impl Manager {
             serving: self.serving(now),
             stopped: self.stopped,
             polled: self.polled(now),
+            is_rejoining: now < self.rejoins_until,
             is_cut_off: self.is_cut_off(now),
             is_hidden: last.is_some_and(|it| it.is_hidden),
             lineages: self.stored.lineages.clone(),

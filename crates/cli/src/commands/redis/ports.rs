@@ -55,7 +55,7 @@ impl PortArgs {
         let Some(url) = contender.and_then(|it| it.spec.configuration.endpoints.get(1)) else {
             return Err(match status {
                 ReplicaStatus::Away => {
-                    "its database or its agent is down, or cut off from the servers; see `quorate op agents --all`"
+                    "its database or its agent is down, loading, or cut off from the servers; see `quorate op agents --all`"
                 }
                 _ => "it does not take part; see `quorate op agents --all`",
             }
