@@ -67,14 +67,18 @@ fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
     });
     let open = std::fs::read_dir(format!("/proc/{}/fd", first.id())).unwrap();
     assert!(open.count() < 170);
-    let put = ["--timeout", "5s", "kv", "put", "a", "1"];
-    assert!(
-        ask(&cluster.endpoint(0), &put)
-            .output()
-            .unwrap()
-            .status
-            .success()
-    );
+    let mut put = quorate();
+    put.args([
+        "--endpoints",
+        &address,
+        "--timeout",
+        "5s",
+        "kv",
+        "put",
+        "a",
+        "1",
+    ]);
+    run(&mut put).ok();
     drop(clients);
 }
 

@@ -741,6 +741,8 @@ fn replica_whose_link_is_up_but_carries_nothing_is_unhealthy_and_stalls_no_switc
         return;
     }
     let set = Set::started(3);
+    // The agent has tried the command when it connected.
+    set.redis(0, &["config", "resetstat"]);
     set.redis(2, &["client", "pause", "60000", "write"]);
     set.redis(0, &["set", "k", "1"]);
     eventually("the primary's agent has seen the write", || {
@@ -890,7 +892,7 @@ fn dead_primary_is_replaced_without_the_ttl_while_it_loads_or_its_agent_stops() 
     }
     set.create();
     set.wait_well();
-    let fill = "for i = 1, 9000 do redis.call('set', i, i) end";
+    let fill = "for i = 1, 9000 do redis.call('set', i, redis.sha1hex(i)) end";
     set.redis(0, &["eval", fill, "0"]);
     assert_eq!(set.redis(0, &["save"]), "OK");
     let slow = "key-load-delay 20000\nloading-process-events-interval-bytes 1024\n";
