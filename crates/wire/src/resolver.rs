@@ -124,7 +124,7 @@ impl Lookup {
         async move {
             let is_gone = |host: &Host| known.iter().any(|it| !host.addresses.contains(it));
             if self.0.wait_for(is_gone).await.is_err() {
-                std::future::pending().await
+                std::future::pending::<()>().await;
             }
         }
     }

@@ -3,8 +3,8 @@
 
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
-/// Comparisons and operations, with those of nested transactions.
-const ENTRIES_MAX: usize = 65_536;
+/// Comparisons and operations of one transaction. The server checks the exact, lower limit.
+const ENTRIES_MAX: usize = 4_096;
 /// Field numbers: `TxnRequest.compare`, and `RequestOp.request_txn`.
 const COMPARE: u32 = 1;
 const NESTED: u32 = 4;
@@ -25,11 +25,9 @@ fn fields(mut bytes: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
 
 pub(crate) fn has_too_many_entries(txn: &[u8]) -> bool {
     let mut pending = Vec::from_iter((txn.len() > 2 * ENTRIES_MAX).then_some(txn));
-    let mut count = 0;
     while let Some(txn) = pending.pop() {
-        for (list, entry) in fields(txn) {
-            count += 1;
-            if count > ENTRIES_MAX {
+        for (count, (list, entry)) in fields(txn).enumerate() {
+            if count == ENTRIES_MAX {
                 return true;
             }
             let nested = fields(entry).filter(|it| list != COMPARE && it.0 == NESTED);
@@ -48,13 +46,13 @@ mod tests {
     use crate::etcd::etcdserverpb::{RequestOp, TxnRequest};
 
     #[test]
-    fn nested_entries_count() {
+    fn nested_transactions_count_each_by_itself() {
         let txn = |count, request| TxnRequest {
             failure: vec![RequestOp { request }; count],
             ..TxnRequest::default()
         };
-        for (count, expected) in [(256, false), (257, true)] {
-            let outer = txn(count, Some(Request::RequestTxn(txn(255, None))));
+        for (count, expected) in [(ENTRIES_MAX, false), (ENTRIES_MAX + 1, true)] {
+            let outer = txn(2, Some(Request::RequestTxn(txn(count, None))));
             assert_eq!(has_too_many_entries(&outer.encode_to_vec()), expected);
         }
     }
