@@ -155,7 +155,7 @@ impl ServerArgs {
             return Ok(0);
         }
         let log = start_logging(&config.log_filter)?;
-        // Read early: the link is of no use once an upgrade has replaced the file.
+        // Read early: after a package upgrade, `/proc/self/exe` names a deleted file.
         let program = std::env::current_exe();
         let files = getrlimit(Resource::Nofile);
         let current = files.maximum;

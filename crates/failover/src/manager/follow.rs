@@ -15,7 +15,7 @@ const LINEAGE_TIMEOUT: Duration = Duration::from_millis(500);
 const CONTACT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a replica waits for the answer of a former primary that has more data.
 pub(super) const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
-/// The head start that an answer gets over those with less data.
+/// How long a lagging replica delays its poll answer, so that fresher ones answer first.
 const ANSWER_TIME: Duration = Duration::from_millis(150);
 
 #[derive(Debug)]

@@ -399,7 +399,7 @@ impl Manager {
         if is_stopped || is_dead || stopping.fenced_at.is_some_and(|at| now >= at) {
             let token = stopping.token;
             self.stopping = None;
-            // An agent that leaves must still tell its peers, however long the stop has taken.
+            // Restart the exit timeout, so that peers can read that the primary has stopped.
             self.wishes.leaves_at = self.wishes.leaves_at.map(|_| now);
             self.finish_tenure(token);
         }
