@@ -3,6 +3,7 @@
 //! Requests wait instead of being refused at once, since a refused client sends again, which costs
 //! more than the wait.
 
+mod fullness;
 mod intake;
 pub(crate) mod memory;
 pub(crate) mod report;
@@ -171,15 +172,16 @@ impl Drop for Waiting<'_> {
 
 pub(crate) struct Admission {
     shares: [Arc<Share>; Class::ALL.len()],
-    memory: Memory,
+    memory: Arc<Memory>,
     reserved_bytes: Arc<AtomicUsize>,
     request_bytes: AtomicUsize,
+    keep_alive_bytes: Arc<AtomicUsize>,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
 
 impl Admission {
-    pub(crate) fn new(metrics: Arc<Metrics>, memory: Memory) -> Self {
+    pub(crate) fn new(metrics: Arc<Metrics>, memory: Arc<Memory>) -> Self {
         let shares = Class::ALL.map(|class| {
             let (waiting, waited) = metrics.admission(class.name());
             Arc::new(Share {
@@ -196,6 +198,7 @@ impl Admission {
             memory,
             reserved_bytes: Arc::default(),
             request_bytes: AtomicUsize::new(0),
+            keep_alive_bytes: Arc::default(),
             buckets: Mutex::default(),
             metrics,
         }
@@ -241,7 +244,7 @@ impl Admission {
             Class::BulkWrites => Pressure::Short,
             _ => Pressure::Critical,
         };
-        if grows && self.memory.pressure() >= refused_from {
+        if grows && self.memory.write_pressure() >= refused_from {
             return Err(self.refuse(class));
         }
         self.admit(class, user, cost).await
@@ -426,7 +429,7 @@ mod tests {
     pub(super) fn start() -> (Admission, Principal) {
         let admission = Admission::new(
             Arc::new(Metrics::new("1")),
-            Memory::with_limit(Some(1 << 30)),
+            Arc::new(Memory::with_limit(Some(1 << 30))),
         );
         admission.shares[Class::RangeReads as usize].lock().capacity = 1;
         (admission, Principal::new("batch").unwrap())
@@ -519,6 +522,16 @@ mod tests {
             assert_eq!(admission.check_answer(BULK_ANSWER_BYTES).is_ok(), bulk);
             assert_eq!(passes(Class::Writes, true), small);
             assert!(passes(Class::BulkWrites, false) && admission.check_answer(1_000).is_ok());
+        }
+        admission.memory.note(0);
+        for (peer_mib, bulk, small) in [(700, true, true), (900, false, true), (950, false, false)]
+        {
+            let peer = Memory::with_limit(Some(1 << 30));
+            peer.note(peer_mib << 20);
+            admission.memory.note_report(peer.report());
+            assert_eq!(passes(Class::BulkWrites, true), bulk);
+            assert_eq!(passes(Class::Writes, true), small);
+            assert!(admission.check_answer(BULK_ANSWER_BYTES).is_ok());
         }
     }
 }

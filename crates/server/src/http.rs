@@ -109,7 +109,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             }
         };
         let kind = Kind::of(request.uri().path());
-        if kind == Kind::Vital {
+        if matches!(kind, Kind::Vital | Kind::KeepAlive) {
             self.slot.protect();
         }
         let serving = Arc::clone(&self.meter).serve(kind, request, handler);

@@ -214,6 +214,7 @@ impl Roster {
                     tls: self.tls.clone(),
                     inbox: Arc::clone(&self.inbox),
                     metrics: Arc::clone(&self.metrics),
+                    memory: Arc::clone(&self.peers.memory),
                 };
                 tokio::spawn(peer::dial_forever(dialler)).abort_handle()
             })

@@ -32,6 +32,7 @@ pub(crate) use probation::Probation;
 use link::Link;
 use path::Path;
 
+use crate::admission::memory::Memory;
 use crate::metrics::Metrics;
 use crate::publish::recent::Summary;
 use crate::threads::inbox::Inbox;
@@ -51,6 +52,8 @@ pub(crate) fn lane_name(lane: Lane) -> &'static str {
 /// The queues to all peers.
 pub(crate) struct Peers {
     links: RwLock<BTreeMap<ReplicaId, Lanes>>,
+    /// Servers tell each other how full it is.
+    pub(crate) memory: Arc<Memory>,
 }
 
 /// The queues to one peer.
@@ -63,9 +66,10 @@ pub(crate) struct Lanes {
 
 impl Peers {
     /// Starts without queues: [`membership`](crate::membership) adds them.
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(memory: Arc<Memory>) -> Self {
         Self {
             links: RwLock::default(),
+            memory,
         }
     }
 

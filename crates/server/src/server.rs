@@ -264,7 +264,8 @@ fn start(
     (metrics.kv_quota_bytes).set(quota_bytes.map_or(f64::INFINITY, |it| it as f64));
     let stop = Stop::new();
     let inbox = Arc::new(Inbox::new());
-    let peers = Arc::new(Peers::new());
+    let memory = Arc::new(Memory::with_limit(memory::cgroup_limit()));
+    let peers = Arc::new(Peers::new(Arc::clone(&memory)));
     let publisher = Arc::new(Publisher::new(state.clone(), clocks(&consensus, &state)));
     let levels = Arc::new(Levels::new(state.feature_level(), config.feature_level_max));
     let (role_sender, role) = watch::channel(RoleView {
@@ -390,7 +391,6 @@ fn start(
         publisher: Arc::clone(&publisher),
         peers: Arc::clone(&peers),
     });
-    let memory = Memory::with_limit(memory::cgroup_limit());
     let admission = Arc::new(Admission::new(Arc::clone(&metrics), memory));
     let kv_hub = KvHub::new(
         Arc::clone(&admission),

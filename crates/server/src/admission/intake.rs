@@ -9,10 +9,29 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use quorate_replica::Refusal;
 use quorate_replica::admission::Class;
 
-use super::Admission;
+use super::{Admission, Counted};
 
 /// A connection may hold this much even if the budget has shrunk below what others hold.
 const ASSURED_BYTES: usize = 32 << 10;
+/// What an open stream of keep-alives takes.
+const KEEP_ALIVE_BYTES: usize = 4 << 10;
+
+impl Admission {
+    /// Counts a stream of keep-alives by the same rule. Its budget is separate, so only a leak of
+    /// such streams can use it up.
+    pub(crate) fn open_keep_alive(
+        &self,
+        connection_bytes: &Arc<AtomicUsize>,
+    ) -> Result<[Counted; 2], Refusal> {
+        let accounts = [connection_bytes, &self.keep_alive_bytes];
+        let counted = accounts.map(|it| Counted::add(it, KEEP_ALIVE_BYTES));
+        let [own, total] = accounts.map(|it| it.load(Relaxed));
+        match own <= ASSURED_BYTES || own + total <= self.memory.keep_alive_budget() {
+            true => Ok(counted),
+            false => Err(self.refuse(Class::Writes)),
+        }
+    }
+}
 
 /// What one request holds, until this is dropped.
 pub(crate) struct Intake {
@@ -57,6 +76,22 @@ impl Drop for Intake {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn leaked_keep_alive_streams_are_bounded_and_leave_room_for_others() {
+        let admission = super::super::tests::start().0;
+        admission.memory.note(900 << 20);
+        let fill = || {
+            let connection = Arc::default();
+            Vec::from_iter(std::iter::from_fn(|| {
+                admission.open_keep_alive(&connection).ok()
+            }))
+        };
+        let leaks = [(); 20].map(|()| fill());
+        assert_eq!((leaks[0].len(), leaks[19].len()), (32_768, 8));
+        drop(leaks);
+        assert_eq!(fill().len(), 32_768);
+    }
 
     #[test]
     fn floods_leave_room_for_a_smaller_caller_and_give_all_back() {

@@ -4,6 +4,9 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
+use std::time::Instant;
+
+use super::fullness::{Fullness, PeerFullness};
 
 /// The rest is for snapshots, the kernel's buffers, and what other servers have admitted.
 const SHORT_PERCENT: u64 = 65;
@@ -37,6 +40,7 @@ pub(crate) struct Memory {
     pub(super) unsent: Arc<AtomicUsize>,
     /// The last reading. Memory that an answer has freed stays with the process at first.
     resident: AtomicU64,
+    peers: PeerFullness,
 }
 
 impl Memory {
@@ -46,6 +50,7 @@ impl Memory {
             used: AtomicU64::new(0),
             unsent: Arc::default(),
             resident: AtomicU64::new(0),
+            peers: PeerFullness::default(),
         }
     }
 
@@ -74,14 +79,42 @@ impl Memory {
         estimate.max(self.resident.load(Ordering::Relaxed))
     }
 
+    fn percent(&self) -> u64 {
+        (self.limit()).map_or(0, |limit| self.in_use() * 100 / limit.max(1))
+    }
+
     pub(super) fn pressure(&self) -> Pressure {
-        let used = self.in_use();
-        match self.limit().map(|limit| used * 100 / limit.max(1)) {
-            Some(EXHAUSTED_PERCENT..) => Pressure::Exhausted,
-            Some(CRITICAL_PERCENT..) => Pressure::Critical,
-            Some(SHORT_PERCENT..) => Pressure::Short,
+        match self.percent() {
+            EXHAUSTED_PERCENT.. => Pressure::Exhausted,
+            CRITICAL_PERCENT.. => Pressure::Critical,
+            SHORT_PERCENT.. => Pressure::Short,
             _ => Pressure::None,
         }
+    }
+
+    /// The pressure on writes, which every server has to store.
+    pub(super) fn write_pressure(&self) -> Pressure {
+        self.pressure()
+            .max(match self.peers.highest(Instant::now()) {
+                Fullness::Roomy => Pressure::None,
+                Fullness::Tight => Pressure::Short,
+                Fullness::Full => Pressure::Critical,
+            })
+    }
+
+    /// The byte that tells a peer how full memory is.
+    pub(crate) fn report(&self) -> u8 {
+        (self.peers).encode(Fullness::at_percent(self.percent()), Instant::now())
+    }
+
+    /// Takes a peer's [`report`](Self::report).
+    pub(crate) fn note_report(&self, byte: u8) {
+        self.peers.note(byte, Instant::now());
+    }
+
+    /// The memory for open streams of keep-alives. It does not shrink, since leases depend on them.
+    pub(super) fn keep_alive_budget(&self) -> usize {
+        self.limit().unwrap_or_else(|| *HOST_BYTES) as usize / 4
     }
 
     /// The bytes left below a level of pressure. Without a limit, the host's memory counts.
@@ -103,6 +136,9 @@ impl Memory {
 
     /// Describes a shortage for people.
     pub(super) fn shortage(&self) -> Option<String> {
+        if self.write_pressure() > self.pressure() {
+            return Some("another server's memory is short".into());
+        }
         let limit = self.limit().filter(|_| self.pressure() > Pressure::None)?;
         let used = self.in_use();
         Some(format!(

@@ -174,7 +174,10 @@ mod tests {
     use crate::metrics::Metrics;
 
     fn start() -> Passwords {
-        let admission = Admission::new(Arc::new(Metrics::new("1")), Memory::with_limit(None));
+        let admission = Admission::new(
+            Arc::new(Metrics::new("1")),
+            Arc::new(Memory::with_limit(None)),
+        );
         Passwords::new(4, Duration::ZERO, Arc::new(admission))
     }
 

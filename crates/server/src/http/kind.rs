@@ -22,6 +22,8 @@ const READS: [&str; 6] = ["List", "Get", "Page", "Read", "Explain", "Describe"];
 pub(super) enum Kind {
     /// Never delayed or refused.
     Vital,
+    /// Vital, but a stream that a client can leak.
+    KeepAlive,
     /// Changes nothing, so a refusal may replace its answer.
     Read,
     /// A read with many answers, which may be ended between two of them.
@@ -37,8 +39,8 @@ impl Kind {
         match path.rsplit_once('/').unwrap_or_default() {
             ("/etcdserverpb.Lease", "LeaseKeepAlive")
             | ("/v3/lease" | "/v3beta/lease", "keepalive")
-            | ("/grpc.health.v1.Health", _)
-            | ("", "livez" | "readyz" | "health") => Self::Vital,
+            | ("/grpc.health.v1.Health", "Watch") => Self::KeepAlive,
+            ("/grpc.health.v1.Health", _) | ("", "livez" | "readyz" | "health") => Self::Vital,
             ("/etcdserverpb.KV", "RangeStream")
             | ("/etcdserverpb.Watch", _)
             | ("/v3electionpb.Election", "Observe")

@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, Response};
 use bytes::Bytes;
+use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use quorate_replica::Refusal;
 use quorate_wire::api::MESSAGE_BYTES_MAX;
@@ -43,6 +44,7 @@ pub(crate) struct Meter {
     background_lane: Arc<Lane>,
     request_bytes: Arc<AtomicUsize>,
     waiter_bytes: Arc<AtomicUsize>,
+    keep_alive_bytes: Arc<AtomicUsize>,
 }
 
 impl Meter {
@@ -53,6 +55,7 @@ impl Meter {
             background_lane: pacer.lane(),
             request_bytes: Arc::default(),
             waiter_bytes: Arc::default(),
+            keep_alive_bytes: Arc::default(),
         })
     }
 
@@ -72,9 +75,24 @@ impl Meter {
         }
         let is_grpc = access::is_grpc(request.headers());
         let refuse = |refusal| match kind {
-            Kind::Stream => etcd::refusal_response(etcd::of_refused_stream(refusal), is_grpc),
+            Kind::Stream | Kind::KeepAlive => {
+                etcd::refusal_response(etcd::of_refused_stream(refusal), is_grpc)
+            }
             _ => etcd::refusal_response(etcd::of_refusal(refusal), is_grpc),
         };
+        if kind == Kind::KeepAlive {
+            let counted = match self.admission.open_keep_alive(&self.keep_alive_bytes) {
+                Ok(counted) => counted,
+                Err(refusal) => return refuse(refusal),
+            };
+            // The body owns this closure, and so the count, until the stream ends.
+            let hold = move |error: axum::Error| {
+                let _counted = &counted;
+                error
+            };
+            let response = handler(request.map(Body::new)).await;
+            return response.map(|body| Body::new(body.map_err(hold)));
+        }
         let intake = match self.begin(kind) {
             Ok(intake) => Arc::new(Mutex::new(Ok(intake))),
             Err(refusal) => return refuse(refusal),
@@ -118,7 +136,7 @@ impl Meter {
                 let is_heavy = self.has_many_calls() || bytes >= LARGE_PIECE_BYTES;
                 admission.check_stream(is_heavy && admission.has_backlog())
             }
-            Kind::Vital | Kind::Waiter | Kind::Other => Ok(()),
+            Kind::Vital | Kind::KeepAlive | Kind::Waiter | Kind::Other => Ok(()),
         }
     }
 

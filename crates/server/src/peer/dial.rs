@@ -28,6 +28,7 @@ use super::path::Path;
 use super::pulse::Pulse;
 use super::stream::Stream;
 use super::{lane_name, listen};
+use crate::admission::memory::Memory;
 use crate::metrics::Metrics;
 use crate::threads::inbox::Inbox;
 use crate::tls::{Names, Port};
@@ -66,6 +67,7 @@ pub(crate) struct Dialler {
     pub(crate) tls: Option<Arc<Port>>,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) memory: Arc<Memory>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -237,6 +239,11 @@ impl Dialler {
         let tcp = TcpStream::connect(&*quorate_wire::resolve(&self.address).await?).await?;
         is_reached.store(true, Ordering::Relaxed);
         listen::configure(&tcp)?;
+        if self.lane != Lane::Vital {
+            // If a firewall forgets only this connection, TCP would retry for a quarter of an hour.
+            // Some sandboxes lack the option.
+            drop(socket2::SockRef::from(&tcp).set_tcp_user_timeout(Some(WRITE_TIMEOUT)));
+        }
         let mut names = Names::default();
         let mut stream: Box<dyn Stream> = match &self.tls {
             Some(tls) => {
@@ -468,7 +475,8 @@ impl Dialler {
                         "the peer closed the connection",
                     );
                 }
-                Ok(_) if answers => {
+                Ok(read) if answers => {
+                    self.memory.note_report(bytes[read - 1]);
                     let now = Instant::now();
                     // On the other lanes, questions wait behind large messages.
                     if let Some(round_trip) = pulse.answered(now)

@@ -36,8 +36,9 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 const HANDSHAKES_MAX: usize = 64;
 /// How long a clone's connection stays open and unread, so that it does not dial again at once.
 const CLONE_PAUSE: Duration = Duration::from_secs(2);
-/// The answer to a question. The byte has no meaning.
-const ANSWER: [u8; 1] = [0];
+/// Such segments fit IPv6's least MTU. A tunnel that drops larger ones would pass a leader's
+/// heartbeats but not its entries.
+const SEGMENT_BYTES: u32 = 1_200;
 /// Minimum time between two log lines for the same reason of refusal.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -94,6 +95,10 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
         record,
         peering,
     } = parts;
+    // It is announced to each dialler, so it holds in both directions.
+    if let Err(error) = socket2::SockRef::from(&listener).set_tcp_mss(SEGMENT_BYTES) {
+        tracing::debug!(%error, "cannot limit the size of segments");
+    }
     let shared = Arc::new(Shared {
         introduction,
         members,
@@ -132,7 +137,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
                 }
                 return;
             };
-            let Some(accepted) = accepted.begun().await else {
+            let Some(accepted) = accepted.begun(shared.peers.memory.report()).await else {
                 return;
             };
             let (place, level) = ((accepted.peer, accepted.lane), accepted.level);
@@ -193,14 +198,14 @@ struct Accepted {
 impl Accepted {
     /// Waits until the dialler uses the connection. It may have opened several and uses the first
     /// that works; only that one may replace an earlier connection.
-    async fn begun(mut self) -> Option<Self> {
+    async fn begun(mut self, answer: u8) -> Option<Self> {
         if self.asks {
             let mut length = [0; 4];
             self.stream.read_exact(&mut length).await.ok()?;
             if u32::from_be_bytes(length) != 0 {
                 return None;
             }
-            self.stream.write_all(&ANSWER).await.ok()?;
+            self.stream.write_all(&[answer]).await.ok()?;
             self.stream.flush().await.ok()?;
         }
         Some(self)
@@ -352,7 +357,8 @@ impl Shared {
                 }
             };
             if frame.is_empty() && asks {
-                if answers.write_all(&ANSWER).await.is_err() || answers.flush().await.is_err() {
+                let answer = [self.peers.memory.report()];
+                if answers.write_all(&answer).await.is_err() || answers.flush().await.is_err() {
                     return;
                 }
                 continue;
