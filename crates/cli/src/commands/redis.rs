@@ -8,7 +8,7 @@ mod status;
 use std::time::{Duration, Instant};
 
 use quorate_agent::database::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, node_of, setting, shard_of};
-use quorate_client::api::GroupDetail;
+use quorate_client::api::{AgentDetail, GroupDetail};
 use quorate_client::{
     ApiErrorKind, Client, ElectionPolicy, GroupName, GroupSpec, NodeHealth, NodeName,
     ReplicaStatus, ShardOrder, ShardSpec,
@@ -169,6 +169,11 @@ impl Set {
 
 fn is_member(status: ReplicaStatus) -> bool {
     matches!(status, ReplicaStatus::Leads | ReplicaStatus::Ready)
+}
+
+fn is_healthy(agents: &[AgentDetail], node: &NodeName) -> bool {
+    let agent = agents.iter().find(|it| it.view.node == *node);
+    agent.is_some_and(|it| it.is_present && it.health == NodeHealth::Passing)
 }
 
 /// How many replicas must confirm a write.
@@ -355,15 +360,11 @@ async fn check_dispensable(
     acks: u32,
 ) -> anyhow::Result<()> {
     let agents = client.describe_operations(None).await?.agents;
-    let is_healthy = |node: &NodeName| {
-        let agent = agents.iter().find(|it| it.view.node == *node);
-        agent.is_some_and(|it| it.is_present && it.health == NodeHealth::Passing)
-    };
     let others = replicas
         .iter()
         .filter(|it| it.0 != *node && is_member(it.1));
-    let healthy = others.filter(|it| is_healthy(&it.0)).count();
-    if !is_healthy(node) || healthy > acks as usize {
+    let healthy = others.filter(|it| is_healthy(&agents, &it.0)).count();
+    if !is_healthy(&agents, node) || healthy > acks as usize {
         return Ok(());
     }
     let message = format!(

@@ -280,11 +280,12 @@ async fn more_than_a_thousand_who_wait_are_all_answered_when_the_leader_is_kille
     let begun = Instant::now();
 
     let shared = grant(&kv, SHARED_LEASES, 600).await;
-    let short = grant(&kv, OWN * SHORT_DEEP, 5).await;
     let revoked = grant(&kv, OWN * REVOKED_DEEP, 600).await;
     let self_ending = OWN * (OWN_DEEP - SHORT_DEEP - REVOKED_DEEP);
     let own = grant(&kv, self_ending, 600).await;
     let locking = grant(&kv, LOCKS * LOCK_DEEP, 600).await;
+    // Last, or they could expire while the others are granted.
+    let short = grant(&kv, OWN * SHORT_DEEP, 5).await;
 
     // Keep the short leases alive until the leader is dead.
     let keeping = {

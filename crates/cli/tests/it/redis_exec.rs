@@ -1,6 +1,6 @@
 //! The driver `exec`, with Redis in the part of any other database.
 
-use crate::redis::{Set, has_redis};
+use crate::redis_set::{Set, has_redis};
 
 /// The database records each tenure's token in its data.
 const DRIVER: &str = r#"set -e

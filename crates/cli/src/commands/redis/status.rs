@@ -2,12 +2,13 @@
 
 use futures_util::future::join_all;
 use quorate_agent::database::{PAUSED_LABEL, setting};
-use quorate_client::{DataPosition, NodeName};
+use quorate_client::api::AgentDetail;
+use quorate_client::{DataPosition, NodeName, ReplicaStatus};
 use quorate_failover::{Role, Status};
 use serde::Serialize;
 
 use super::ports::PortArgs;
-use super::{Set, acks_of};
+use super::{Set, acks_of, is_healthy};
 use crate::context::Context;
 use crate::output::{self, Format, Table, or_dash};
 
@@ -67,6 +68,18 @@ fn row(node: NodeName, answer: Result<Status, String>, end: Option<DataPosition>
     }
 }
 
+/// The servers learn of a recovery a moment after the agent, and refuse a switch until then.
+fn problem_at_servers(
+    node: &NodeName,
+    status: ReplicaStatus,
+    agents: &[AgentDetail],
+) -> Option<String> {
+    if status == ReplicaStatus::Leaving {
+        return Some("it is being removed".into());
+    }
+    (!is_healthy(agents, node)).then(|| "the servers do not know yet that it is healthy".into())
+}
+
 fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> Vec<String> {
     let mut warnings = Vec::new();
     let followers = rows
@@ -108,11 +121,17 @@ impl StatusArgs {
             .find(|it| it.serving.is_some())
             .cloned();
         let end = primary.as_ref().and_then(|it| it.position);
-        let replicas: Vec<_> = nodes
+        let agents = client.describe_operations(None).await?.agents;
+        let rows = nodes
             .into_iter()
             .zip(answers)
-            .map(|((node, _), it)| row(node, it, end))
-            .collect();
+            .map(|((node, status), answer)| {
+                let mut row = row(node, answer, end);
+                row.problem =
+                    (row.problem).or_else(|| problem_at_servers(&row.node, status, &agents));
+                row
+            });
+        let replicas: Vec<_> = rows.collect();
         let report = Report {
             warnings: warnings(&set, &replicas, primary.as_ref(), spec.replicas),
             replicas,
