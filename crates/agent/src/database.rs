@@ -52,6 +52,10 @@ pub(crate) struct Published {
 }
 
 impl Published {
+    fn health(&self) -> NodeHealth {
+        (self.view.own.problem.clone()).map_or(NodeHealth::Passing, NodeHealth::Failing)
+    }
+
     pub(crate) fn primary(&self) -> Option<&str> {
         let (address, until) = self.view.primary.as_ref()?;
         (quorate_client::boot_time() < *until).then_some(address)
@@ -81,7 +85,12 @@ impl Handle {
         let is_checked = published.wait_for(|it| it.view.checked_at >= since);
         // After a TTL, the silence itself is the problem.
         drop(tokio::time::timeout(self.ttl.mul_f32(1.1), is_checked).await);
-        let problem = self.published.borrow().view.own.problem.clone();
-        problem.map_or(NodeHealth::Passing, NodeHealth::Failing)
+        self.published.borrow().health()
+    }
+
+    /// Waits until the health is another than `known`.
+    pub(crate) async fn health_changed(&self, known: Option<NodeHealth>) {
+        let mut published = self.published.clone();
+        drop(published.wait_for(|it| Some(it.health()) != known).await);
     }
 }

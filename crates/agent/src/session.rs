@@ -26,7 +26,7 @@ use crate::step::run_step;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Without a health command: how often to look whether the offer has to be made again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(2);
-/// Short, because a managed database's health check runs no command and paces itself.
+/// The least pause between two offers for a managed database, which makes one at each change.
 const DATABASE_INTERVAL: Duration = Duration::from_millis(5);
 const STILL_RUNS: &str = "the command of an earlier step still runs";
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -146,15 +146,21 @@ impl Agent {
             let interval = health
                 .as_ref()
                 .map_or(OFFER_INTERVAL, HealthCommand::interval);
-            let has_database = config.borrow().database.is_some();
-            let interval = match &*self.offered.lock().await {
-                _ if has_database => DATABASE_INTERVAL,
-                Some((_, NodeHealth::Failing(why))) if why == STILL_RUNS => RETRY_INTERVAL,
+            let database = config.borrow().database.clone();
+            let known = self.offered.lock().await.as_ref().map(|it| it.1.clone());
+            let interval = match &known {
+                Some(NodeHealth::Failing(why)) if why == STILL_RUNS => RETRY_INTERVAL,
                 _ => interval,
+            };
+            let database_changed = async {
+                database?.health_changed(known).await;
+                sleep(DATABASE_INTERVAL).await;
+                Some(())
             };
             tokio::select! {
                 () = self.interrupted.notified() => {}
                 () = sleep(interval) => {}
+                Some(()) = database_changed => {}
                 Ok(()) = config.changed() => {}
                 Ok(()) = service_start.changed() => {}
             }

@@ -11,8 +11,8 @@ use std::mem::discriminant;
 use std::time::Duration;
 
 use quorate_types::{
-    Assignment, ContenderSpec, DataId, DataPosition, FencingToken, NodeName, ReplicaReport,
-    ReplicaRole, Revision, ShardId, Time, stable_hash,
+    Assignment, ContenderSpec, DataId, DataPosition, FencingToken, NodeName, Position,
+    ReplicaReport, ReplicaRole, Revision, ShardId, Time, stable_hash,
 };
 
 use crate::driver::{Log, Observation, Order, Outage, Role};
@@ -51,8 +51,8 @@ pub enum Output {
     Order(Order),
     /// Send this to the servers.
     Report(ReplicaReport),
-    /// Release this tenure, if the session has it.
-    Release(FencingToken),
+    /// Release this tenure, if the session has it. A handover names its last offset.
+    Release(FencingToken, Option<Position>),
     /// Decline this tenure's handover.
     Decline(FencingToken),
     /// Ask each peer, and give the answers to [`Manager::on_answer`].
@@ -70,6 +70,12 @@ struct Database {
     outage: Option<Outage>,
     /// When the last finished order was given.
     checked_at: Time,
+}
+
+impl Database {
+    fn is_dead(&self) -> bool {
+        matches!(self.outage, Some(Outage::Stopped(_)))
+    }
 }
 
 #[derive(Debug)]
@@ -192,7 +198,7 @@ impl Manager {
     }
 
     /// The servers have ended the session. A primary goes on as if it were cut off from them, until
-    /// enough members could answer a poll.
+    /// a poll could succeed.
     pub fn on_session_lost(&mut self, now: Time) {
         self.on_contact(now);
         self.hosting.polled = FencingToken(self.stored.led.0 + 1);
@@ -334,8 +340,7 @@ impl Manager {
     }
 
     fn is_down(&self, now: Time) -> bool {
-        matches!(self.database.outage, Some(Outage::Stopped(_)))
-            || self.silent_at().is_none_or(|at| now >= at)
+        self.database.is_dead() || self.silent_at().is_none_or(|at| now >= at)
     }
 
     /// The last observation, unless the database has failed since.

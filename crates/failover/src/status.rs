@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_types::{DataId, DataPosition, FencingToken, NodeName, ShardId, Time};
+use quorate_types::{DataId, DataPosition, FencingToken, NodeName, ReplicaSet, ShardId, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::driver::Role;
@@ -113,6 +113,12 @@ pub struct View {
 pub(crate) const NOT_IN_SYNC: &str = "it is not in sync with a primary";
 
 impl Status {
+    /// Whether its copy is a member, and knows its position.
+    pub(crate) fn has_vote(&self, set: &ReplicaSet) -> bool {
+        let member = set.member_on(&self.node);
+        self.position.is_some() && member.is_some_and(|it| Some(it.data) == self.data)
+    }
+
     /// Whether it is a member that does not keep up with a primary.
     #[must_use]
     pub fn is_behind(&self) -> bool {

@@ -100,6 +100,8 @@ struct World {
     confirmed: BTreeSet<u64>,
     /// The history that was last found to have them all.
     checked: u64,
+    /// The last primary, until it loses data or another is elected.
+    intact_primary: Option<usize>,
     last_id: u64,
     counts: Counts,
     traces: bool,
@@ -132,6 +134,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         confirmed: BTreeSet::new(),
         stall: None,
         checked: 0,
+        intact_primary: None,
         last_id: 0,
         counts: Counts::new(),
         traces,
@@ -160,7 +163,8 @@ impl World {
             }
         }
         // A second copy can lose its vote while the first is being repaired: docs/failover.md.
-        if self.counts.contains_key("databases that lose data") && self.is_blocked() {
+        let has_lost = self.counts.contains_key("databases that lose data");
+        if has_lost && self.intact_primary.is_none() && self.is_blocked() {
             self.count(if self.weather == Weather::Ruinous {
                 "sets that wait for an operator"
             } else {
@@ -193,6 +197,7 @@ impl World {
         if std::mem::replace(&mut self.checked, redis.history) == redis.history {
             return Ok(());
         }
+        self.intact_primary = writable.first().copied();
         match self.confirmed.iter().find(|it| !redis.writes.contains(it)) {
             Some(id) => self.violation(
                 "confirmed_writes_are_kept",

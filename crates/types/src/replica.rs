@@ -197,6 +197,9 @@ pub struct PollAnswer {
     pub data: DataId,
     /// The last version that this copy confirmed as the leader.
     pub confirmed: Revision,
+    /// Whether the copy gets a new id whenever it may have lost writes, even by an older disk. Then
+    /// the last leader's answer is enough in a new session too.
+    pub detects_loss: bool,
 }
 
 impl PollAnswer {
@@ -216,6 +219,7 @@ impl PollAnswer {
             position,
             data,
             confirmed,
+            detects_loss: false,
         }
     }
 }

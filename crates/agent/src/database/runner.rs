@@ -435,7 +435,7 @@ impl Runner {
                 Output::Store(stored) => self.store(stored).await?,
                 Output::Order(order) => drop(self.orders.send(order)),
                 Output::Report(report) => self.report(report),
-                Output::Release(token) => drop(self.leadership(token).map(|it| it.release(None))),
+                Output::Release(token, at) => drop(self.leadership(token).map(|it| it.release(at))),
                 Output::Decline(token) => drop(self.leadership(token).map(Leadership::decline)),
                 Output::Ask(question) => self.peers.asked.send_modify(|(last, news)| {
                     (*last, *news) = (question, *news + u64::from(question.has_news));

@@ -86,10 +86,12 @@ impl State {
             // Applies even if the handover was called off: belief has ended (protocol, section 3).
             Report::Released { position } if is_holder => {
                 // A released position has no token, so a deposed leader's longer tail would seem to
-                // have reached it.
+                // have reached it. A replica set knows the token, but a revocation must not wait for it.
                 let has_tokens = self.poll_memory(id).is_some_and(|it| it.has_tokens);
+                let is_floor =
+                    !has_tokens || self.has_replica_set(id) && group.phase != Phase::Revoking;
                 self.keep_needed_leader(cx, id);
-                self.end_tenure(cx, id, Cause::Released, position.filter(|_| !has_tokens));
+                self.end_tenure(cx, id, Cause::Released, position.filter(|_| is_floor));
                 Ok(())
             }
             Report::Released { .. } => Err(wrong_phase(group, Message::CannotRelease)),

@@ -18,6 +18,10 @@ pub(crate) enum Electorate<'a> {
         set: &'a ReplicaSet,
         /// While its session lasts, the last winner has every acknowledged write.
         last_winner: Option<&'a Member>,
+        /// In a later session it has them only if it would have detected their loss.
+        returned_winner: Option<&'a Member>,
+        /// The token with which it won.
+        last_token: FencingToken,
         /// The version that a restore brought back. The set may have changed after it.
         restored: Option<Revision>,
     },
@@ -140,6 +144,7 @@ impl Tally {
         &mut self,
         set: &ReplicaSet,
         last_winner: Option<&Member>,
+        returned_winner: Option<&Member>,
         restored: Option<Revision>,
     ) -> Result<(), PollBlock> {
         let mut needed = set.answers_needed();
@@ -153,7 +158,12 @@ impl Tally {
         let missing = set.members.iter().filter(|it| !votes(it));
         let missing: Vec<_> = missing.map(|it| it.node.clone()).collect();
         let counted = set.members.len() - missing.len();
-        if counted < needed {
+        // It need not wait for the others, which were asked before it returned.
+        let is_intact = |winner: &Member| {
+            set.members.contains(winner)
+                && (self.answers.iter()).any(|it| it.is_of(winner) && it.full.detects_loss)
+        };
+        if counted < needed && !returned_winner.is_some_and(is_intact) {
             if !last_winner.is_some_and(votes) {
                 return Err(self.too_few(counted, needed, missing));
             }
@@ -313,10 +323,15 @@ impl State {
             Electorate::Members {
                 set,
                 last_winner,
+                returned_winner,
+                last_token: token,
                 restored,
             } => {
-                tally.count_members(set, last_winner, restored)?;
-                released = None;
+                tally.count_members(set, last_winner, returned_winner, restored)?;
+                let handed_over = released.take().map(|offset| DataPosition { token, offset });
+                if Some(tally.highest()) < handed_over {
+                    tally.await_others()?;
+                }
                 let heir = self.poll_memory(group.id).and_then(|it| it.heir.as_ref());
                 if heir.is_some_and(|heir| tally.answers.iter().all(|it| it.node != *heir)) {
                     // Only the successor and the leader are known to have the last writes.
@@ -328,6 +343,7 @@ impl State {
                     && !heir.is_some_and(|it| self.can_succeed(group, &tally, it))
                     && let Some(last) = last_winner.filter(|it| self.is_unwanted(group, &it.node))
                     && let Some(elected) = self.elect_without(group, &tally, set, last)?
+                    && tally.position(elected.0.session) >= handed_over
                 {
                     return Ok(elected);
                 }

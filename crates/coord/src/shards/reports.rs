@@ -185,9 +185,10 @@ impl State {
         if self.membership_of(id).and_then(|it| it.standing.get(node)) != Some(&standing) {
             self.edit_membership(cx, id, |it| {
                 it.standing.insert(node.clone(), standing);
-                // The last leader may be back with an older disk, so its answer alone proves
-                // nothing.
-                it.last_winner.take_if(|winner| winner.node == *node);
+                // The last leader may be back with an older disk.
+                if let Some(winner) = it.last_winner.take_if(|winner| winner.node == *node) {
+                    it.returned_winner = Some(winner);
+                }
             });
             self.align_phases(cx, id);
             cx.dirty.insert(id);

@@ -60,6 +60,8 @@ pub struct Membership {
     pub(super) confirmed: Revision,
     /// The winner of the last poll, until its node stands again in another session.
     pub(super) last_winner: Option<Member>,
+    /// That winner from then on.
+    pub(super) returned_winner: Option<Member>,
     pub(super) standing: BTreeMap<NodeName, Standing>,
     /// Whether a restore brought it back, and no poll has confirmed it since.
     pub(super) is_restored: bool,
@@ -123,7 +125,7 @@ impl SetStore {
                 // Its leader may have confirmed it.
                 restored.version = Revision(restored.version.0.saturating_sub(1));
             }
-            restored.last_winner = None;
+            (restored.last_winner, restored.returned_winner) = (None, None);
             restored.standing.clear();
             restored.is_restored = true;
             self.memberships.insert(id, membership);
@@ -220,6 +222,7 @@ impl State {
             gives: 0,
             confirmed: Revision::ZERO,
             last_winner: None,
+            returned_winner: None,
             standing: BTreeMap::new(),
             is_restored: self.shards.sets[set].is_restored,
         };
@@ -325,6 +328,8 @@ impl State {
             Some(membership) if !membership.set.members.is_empty() => Electorate::Members {
                 set: &membership.set,
                 last_winner: membership.last_winner.as_ref(),
+                returned_winner: membership.returned_winner.as_ref(),
+                last_token: (membership.starts.last()).map_or(FencingToken::ZERO, |it| it.0),
                 restored: membership.is_restored.then_some(membership.version),
             },
             Some(membership) if membership.is_restored => Electorate::Unknown,
@@ -364,7 +369,7 @@ impl State {
                 membership.starts.remove(0);
             }
             membership.starts.push((token, answer.position));
-            membership.last_winner = Some(winner);
+            (membership.last_winner, membership.returned_winner) = (Some(winner), None);
             membership.is_restored = false;
             membership.version = version;
         });

@@ -154,12 +154,7 @@ impl Manager {
         let Some(set) = self.hosting.assignment.as_ref().map(|it| &it.set) else {
             return false;
         };
-        let is_ready = |Peer { status, .. }: &&Peer| {
-            let member = set.member_on(&status.node);
-            status.polled > token
-                && status.position.is_some()
-                && member.is_some_and(|it| Some(it.data) == status.data)
-        };
+        let is_ready = |Peer { status, .. }: &&Peer| status.polled > token && status.has_vote(set);
         let peers = self.peers.values().filter(|it| self.is_fresh(now, it));
         let own = self.polled(now) > token && self.position(now).is_some() && self.is_member();
         peers.filter(is_ready).count() + usize::from(own) >= set.answers_needed().max(1)
@@ -225,7 +220,8 @@ impl Manager {
         self.rejoins_until = self.rejoins_until.min(now + ANSWER_TIME);
         let tenure = self.hosting.poll.take().expect("it was found above").tenure;
         self.stored.promise = None;
-        let answer = PollAnswer::of_copy(data, position, self.stored.confirmed);
+        let mut answer = PollAnswer::of_copy(data, position, self.stored.confirmed);
+        answer.detects_loss = true;
         let report = ReplicaReport::Answer { tenure, answer };
         self.outputs.push(Output::Report(report));
     }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_types::{
-    Assignment, DataPosition, FencingToken, Member, NodeName, ReplicaSet, Revision, SetChange, Time,
+    Assignment, DataPosition, FencingToken, Member, NodeName, Position, ReplicaSet, Revision,
+    SetChange, Time,
 };
 
 use super::{Manager, Output, Peer};
-use crate::driver::{Order, Outage, Role};
+use crate::driver::{Order, Role};
 use crate::status::{Serving, Status};
 use crate::stored::Stored;
 
@@ -49,6 +50,8 @@ struct Transition {
     since: Time,
     /// The position that the new members must reach, and when it was read.
     barrier: Option<(DataPosition, Time)>,
+    /// Whether it is confirmed or about to be, so that the new members' promises are needed too.
+    is_imminent: bool,
     is_confirmed: bool,
     /// Whether members that leave replicate again, because those that stay do not keep up.
     is_suspended: bool,
@@ -61,6 +64,8 @@ pub(super) struct Stopping {
     since: Time,
     /// When its fence closes. A restarted agent does not know.
     fenced_at: Option<Time>,
+    /// The last offset, if a successor has reached it.
+    handed_over: Option<Position>,
 }
 
 impl Stopping {
@@ -69,6 +74,7 @@ impl Stopping {
             token: stored.led,
             since: now,
             fenced_at: None,
+            handed_over: None,
         }
     }
 
@@ -171,7 +177,7 @@ impl Manager {
         self.raise_fence(token);
         self.on_ended(now, token);
         if token > self.stored.led || token <= self.stopped {
-            self.finish_tenure(token);
+            self.finish_tenure(token, None);
         }
     }
 
@@ -225,6 +231,7 @@ impl Manager {
                 token: lead.token,
                 since: now,
                 fenced_at: Some(fenced_at),
+                handed_over: None,
             });
         }
     }
@@ -246,9 +253,11 @@ impl Manager {
         let (Some(lead), Some(assignment)) = (&self.lead, &self.hosting.assignment) else {
             return Time::ZERO;
         };
-        let promised = lead.promised_until(&assignment.set);
-        self.lease(lead)
-            .max(promised.min(lead.promised_until(next_set(assignment))))
+        let mut promised = lead.promised_until(&assignment.set);
+        if lead.transition.as_ref().is_some_and(|it| it.is_imminent) {
+            promised = promised.min(lead.promised_until(next_set(assignment)));
+        }
+        self.lease(lead).max(promised)
     }
 
     pub(super) fn serving(&self, now: Time) -> Option<Serving> {
@@ -312,9 +321,23 @@ impl Manager {
             && self.is_member()
             && !follows
             && !self.can_replace(now, token)
+            && !self.must_rejoin(now, token)
             && (!self.hosting.is_lost || now < self.safe_until() || self.is_cut_off(now))
             && !self.must_be_replaced(now)
             && !self.wishes.leaves_at.is_some_and(is_late)
+    }
+
+    /// Whether a primary without a session is to be elected again, which its own answer is enough
+    /// for. That stops writes for a moment, so it waits for a member that needs the servers too.
+    fn must_rejoin(&self, now: Time, token: FencingToken) -> bool {
+        let set = self.hosting.assignment.as_ref().map(|it| &it.set);
+        let waits = |Peer { status, .. }: &Peer| {
+            set.is_some_and(|it| it.member_on(&status.node).is_some())
+                && !status.is_cut_off
+                && (status.polled > token || status.problem.is_some())
+        };
+        let mut fresh = self.peers.values().filter(|it| self.is_fresh(now, it));
+        self.polled(now) > token && fresh.any(waits)
     }
 
     /// A database that is down may come back, so it keeps its tenure while no poll could succeed.
@@ -326,13 +349,12 @@ impl Manager {
             let lease = self.lease(lead);
             let has_heard =
                 |(since, old_lease)| self.hosting.contact_at >= since || lease > old_lease;
-            let is_dead = matches!(self.database.outage, Some(Outage::Stopped(_)));
             let is_overdue = lead
                 .down
                 .is_some_and(|(since, _)| now >= since + STALL_TIMEOUT);
             now < lease
                 && lead.down.is_some_and(has_heard)
-                && (is_dead || is_overdue || self.may_have_successor(now))
+                && (self.database.is_dead() || is_overdue || self.may_have_successor(now))
         })
     }
 
@@ -346,10 +368,7 @@ impl Manager {
                 .peers
                 .get(&member.node)
                 .filter(|it| self.is_fresh(now, it));
-            peer.is_none_or(|Peer { status, .. }| {
-                let has_vote = status.position.is_some() && status.data == Some(member.data);
-                !status.is_cut_off && has_vote
-            })
+            peer.is_none_or(|Peer { status, .. }| !status.is_cut_off && status.has_vote(set))
         };
         let others = || {
             set.members
@@ -383,7 +402,7 @@ impl Manager {
                     transition: None,
                 });
             }
-            None => self.finish_tenure(token),
+            None => self.finish_tenure(token, None),
         }
     }
 
@@ -391,26 +410,27 @@ impl Manager {
         let Some(stopping) = &self.stopping else {
             return;
         };
-        let (seen, outage) = (&self.database.seen, &self.database.outage);
-        let is_stopped = seen
+        let is_stopped = self
+            .database
+            .seen
             .as_ref()
             .is_some_and(|it| it.ordered_at >= stopping.since && !it.it.role.may_take_writes());
-        let is_dead = matches!(outage, Some(Outage::Stopped(_))) && !self.database.is_busy;
+        let is_dead = self.database.is_dead() && !self.database.is_busy;
         if is_stopped || is_dead || stopping.fenced_at.is_some_and(|at| now >= at) {
-            let token = stopping.token;
+            let (token, handed_over) = (stopping.token, stopping.handed_over);
             self.stopping = None;
             // Restart the exit timeout, so that peers can read that the primary has stopped.
             self.wishes.leaves_at = self.wishes.leaves_at.map(|_| now);
-            self.finish_tenure(token);
+            self.finish_tenure(token, handed_over);
         }
     }
 
-    fn finish_tenure(&mut self, token: FencingToken) {
+    fn finish_tenure(&mut self, token: FencingToken, handed_over: Option<Position>) {
         // The tenure may be of a replica set that this node has left since.
         if token <= self.stored.fence {
             self.stopped = self.stopped.max(token);
         }
-        self.outputs.push(Output::Release(token));
+        self.outputs.push(Output::Release(token, handed_over));
     }
 
     fn step_handover(&mut self, now: Time) {
@@ -445,7 +465,11 @@ impl Manager {
             && reached >= handover.start
             && now + HANDOVER_TIMEOUT / 2 <= handover.deadline;
         if has_caught_up || must_go {
-            return self.stop_leading(now);
+            let last = self.position(now).filter(|_| has_caught_up);
+            self.stop_leading(now);
+            let stopping = self.stopping.as_mut().expect("it has just led");
+            stopping.handed_over = last.map(|it| Position(it.offset));
+            return;
         }
         let lead = self.lead.as_mut().expect("it was found above");
         if is_overdue {
@@ -485,6 +509,7 @@ impl Manager {
                 version,
                 since: now,
                 barrier: None,
+                is_imminent: false,
                 is_confirmed: false,
                 is_suspended: false,
             });
@@ -492,6 +517,7 @@ impl Manager {
         transition.is_suspended = is_overdue
             && !transition.is_confirmed
             && self.needs_leavers(now, &assignment.set, next);
+        transition.is_imminent = transition.is_confirmed;
         if transition.is_suspended {
             (transition.since, transition.barrier) = (now, None);
             self.lead.as_mut().expect("it was found above").transition = Some(transition);
@@ -539,7 +565,14 @@ impl Manager {
                 .count()
                 >= needed
         });
-        if is_reached && !std::mem::replace(&mut transition.is_confirmed, true) {
+        let lead = self.lead.as_ref().expect("it was found above");
+        let lease = self.lease(lead);
+        // Without the servers, it could not learn which of the two sets is in force.
+        transition.is_imminent |= is_reached && now < lease;
+        // The fence may be open on the promise of a member that leaves.
+        let is_covered = lead.deadline <= lease.max(lead.promised_until(next));
+        if transition.is_imminent && is_covered && !transition.is_confirmed {
+            transition.is_confirmed = true;
             self.confirm(version);
         }
         self.lead.as_mut().expect("it was found above").transition = Some(transition);

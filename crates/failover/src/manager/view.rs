@@ -109,9 +109,7 @@ impl Manager {
         let peers: Vec<_> = peers.collect();
         let set = self.hosting.assignment.as_ref().map(|it| &it.set);
         let can_answer = |status: &&Status| {
-            let member = set.and_then(|it| it.member_on(&status.node));
-            member.is_some_and(|it| Some(it.data) == status.data)
-                && status.position.is_some()
+            set.is_some_and(|it| status.has_vote(it))
                 && status.serving.is_none()
                 && !status.is_cut_off
         };

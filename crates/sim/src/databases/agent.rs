@@ -225,7 +225,7 @@ impl World {
                 }
                 return;
             }
-            Output::Release(token) => (token, Report::Released { position: None }),
+            Output::Release(token, position) => (token, Report::Released { position }),
             Output::Decline(token) => (token, Report::Declined),
         };
         if let Some(session) = &mut self.agent(at).session

@@ -133,6 +133,9 @@ impl World {
                 to, cause, tenure, ..
             } => {
                 self.trace(|| format!("  {to:?} {cause:?} {:?} {:?}", tenure.token, tenure.node));
+                let elected = tenure.node.as_ref().filter(|_| to == Phase::Active);
+                (self.intact_primary)
+                    .take_if(|at| elected.is_some_and(|it| *it != self.hosts[*at].name));
                 let revoked = (to == Phase::Revoking).then_some((tenure.key, self.now_ms));
                 return self.backbone.revoked_ms.extend(revoked);
             }

@@ -172,14 +172,13 @@ pub(super) fn report(report: proto::ReplicaReport) -> Decoded<ReplicaReport> {
             data: data_id(progress.data)?,
             is_loaded: progress.is_loaded,
         },
-        Kind::Answer(it) => ReplicaReport::Answer {
-            tenure: tenure(it.tenure)?,
-            answer: PollAnswer::of_copy(
-                DataId(it.data),
-                position(it.position),
-                Revision(it.confirmed),
-            ),
-        },
+        Kind::Answer(it) => {
+            let (data, confirmed) = (DataId(it.data), Revision(it.confirmed));
+            let mut answer = PollAnswer::of_copy(data, position(it.position), confirmed);
+            answer.detects_loss = it.detects_loss;
+            let tenure = tenure(it.tenure)?;
+            ReplicaReport::Answer { tenure, answer }
+        }
         Kind::Confirm(confirm) => ReplicaReport::Confirm {
             shard: key(confirm.shard)?,
             version: Revision(confirm.version),
@@ -213,6 +212,7 @@ pub(super) fn report_to(report: ReplicaReport) -> proto::ReplicaReport {
             position: Some(position_to(answer.position)),
             data: answer.data.0,
             confirmed: answer.confirmed.0,
+            detects_loss: answer.detects_loss,
         }),
         ReplicaReport::Confirm { shard, version } => Kind::Confirm(proto::ConfirmReport {
             shard: Some(key_to(shard)),

@@ -986,6 +986,8 @@ pub struct AnswerReport {
     pub data: u64,
     #[prost(uint64, tag = "4")]
     pub confirmed: u64,
+    #[prost(bool, tag = "5")]
+    pub detects_loss: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConfirmReport {

@@ -347,7 +347,29 @@ fn handover_loses_no_write_when_its_successor_is_lost() {
 }
 
 #[test]
-fn leader_that_has_restarted_is_not_elected_by_its_own_answer_alone() {
+fn released_position_is_awaited_though_the_successor_died_before_the_release() {
+    let mut stores = Stores::new(&["a", "b", "c", "d", "e"], 1);
+    let (leader, token) = (stores.leader(LOWER), stores.world.group(LOWER).token_last.0);
+    let mut others = stores.sessions.clone();
+    others.retain(|_, it| *it != leader);
+    let (name, successor) = others.pop_first().unwrap();
+    done(&stores.world.apply(Command::Transfer {
+        group: group(LOWER),
+        to: Some(node(name)),
+        mode: TransferMode::Handover,
+    }));
+    stores.world.expire(&[successor]);
+    stores.world.release(leader, LOWER, Some(105));
+    for session in others.into_values() {
+        stores.answer(session, LOWER, token, 99);
+    }
+    stores.world.check(LOWER, Phase::Polling, None);
+    stores.answer(leader, LOWER, token, 105);
+    stores.world.check(LOWER, Phase::Active, Some(leader));
+}
+
+#[test]
+fn leader_in_a_new_session_is_elected_alone_only_if_it_would_detect_a_loss() {
     let mut stores = Stores::new(&["a", "b", "c"], 1);
     let leader = stores.leader(LOWER);
     let (name, _) = stores
@@ -359,11 +381,20 @@ fn leader_that_has_restarted_is_not_elected_by_its_own_answer_alone() {
     stores.world.expire(&all);
     stores.join(name, vec![stores.key(LOWER)]);
     let session = stores.sessions[name];
-    stores.stand(session, LOWER, leader.id.0);
-    let tenure = stores.world.group(LOWER).tenure_key().unwrap();
-    let answer = PollAnswer::of_copy(DataId(leader.id.0), DataPosition::default(), Revision::ZERO);
-    stores.report(session, ReplicaReport::Answer { tenure, answer });
-    stores.world.check(LOWER, Phase::Polling, None);
+    for (data, detects_loss, phase, holder) in [
+        (leader.id.0, false, Phase::Polling, None),
+        (leader.id.0, true, Phase::Active, Some(session)),
+        (999, true, Phase::Polling, None),
+    ] {
+        let mut stores = stores.clone();
+        stores.stand(session, LOWER, leader.id.0);
+        stores.stand(session, LOWER, data);
+        let tenure = stores.world.group(LOWER).tenure_key().unwrap();
+        let mut answer = PollAnswer::of_copy(DataId(data), DataPosition::default(), Revision::ZERO);
+        answer.detects_loss = detects_loss;
+        stores.report(session, ReplicaReport::Answer { tenure, answer });
+        stores.world.check(LOWER, phase, holder);
+    }
 }
 
 #[test]
