@@ -192,6 +192,9 @@ impl Manager {
         }
         if let Some(leader) = &assignment.leader {
             self.raise_fence(leader.token);
+            if leader.token > self.stored.led {
+                self.rejoins_until = Time::ZERO;
+            }
         }
         self.hosting.assignment = Some(assignment);
         self.hosting.report_at = now;

@@ -11,6 +11,7 @@ use quorate_types::{ClusterTime, GroupName, NodeAdmission, NodeName, SessionId, 
 use serde::{Deserialize, Serialize};
 
 use crate::groups::group::{Contender, Cooldown, Criterion, Group};
+use crate::groups::tally::Electorate;
 use crate::operations::condition::Condition;
 use crate::sessions::Node;
 use crate::state::State;
@@ -245,14 +246,24 @@ impl State {
         Some(self.bid_of(group, session, contender, node, false, false))
     }
 
-    /// Whether a replica cools down after it led. That is no reason to leave its set without a leader.
-    pub(super) fn has_cooling_replica(&self, group: &Group) -> bool {
-        let is_cooling = |(session, contender): (&SessionId, &Contender)| {
-            let bid = self.bid(group, *session, contender, false);
-            matches!(bid, Err(Exclusion::CoolingDown { .. }))
-                && self.bid_beyond_limits(group, *session, contender).is_some()
+    /// Whether a replica cools down after it led, or an operator has closed its node. Neither
+    /// is a reason to leave its set without a leader.
+    pub(super) fn has_reserve_replica(&self, group: &Group) -> bool {
+        let may_serve_closed = |bid: Bid| {
+            matches!(
+                self.shard_electorate(group),
+                Some(Electorate::Members { .. })
+            ) && !self.is_drained_by_step(&bid.node)
         };
-        self.has_replica_set(group.id) && group.contenders.iter().any(is_cooling)
+        let is_reserve = |(session, contender): (&SessionId, &Contender)| {
+            let bid = || self.bid_for_its_data(group, *session);
+            match self.bid(group, *session, contender, false) {
+                Err(Exclusion::CoolingDown { .. }) => bid().is_some(),
+                Err(Exclusion::NotOpen { .. }) => bid().is_some_and(may_serve_closed),
+                _ => false,
+            }
+        };
+        self.has_replica_set(group.id) && group.contenders.iter().any(is_reserve)
     }
 
     /// The bid of a polled contender that must lead because no other has its data, even if it is

@@ -392,7 +392,7 @@ impl State {
         }
         let elected = self.choose(group, group.spec.readiness, None);
         match self.or_last_resort(group, elected, |_| true) {
-            None if self.has_cooling_replica(group) => self.start_poll(cx, id),
+            None if self.has_reserve_replica(group) => self.start_poll(cx, id),
             None => {
                 let is_in_step =
                     (self.contending_nodes(group)).any(|it| self.is_drained_by_step(it));

@@ -217,7 +217,6 @@ impl Manager {
         if now < free_at + self.answer_delay(now, position) {
             return;
         }
-        self.rejoins_until = self.rejoins_until.min(now + ANSWER_TIME);
         let tenure = self.hosting.poll.take().expect("it was found above").tenure;
         self.stored.promise = None;
         let mut answer = PollAnswer::of_copy(data, position, self.stored.confirmed);

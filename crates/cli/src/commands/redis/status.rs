@@ -1,5 +1,7 @@
 //! `quorate redis status`: what the servers and each agent know of a set.
 
+use std::collections::BTreeSet;
+
 use futures_util::future::join_all;
 use quorate_agent::database::{PAUSED_LABEL, setting};
 use quorate_client::api::AgentDetail;
@@ -98,6 +100,13 @@ fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> V
             "the primary has replicas outside the set; a write that only they confirm to `WAIT` can be lost".into(),
         ),
         Some(_) => {}
+    }
+    let mut seen = BTreeSet::new();
+    let mut addresses = rows.iter().filter_map(|it| it.address.as_ref());
+    if let Some(address) = addresses.find(|it| !seen.insert(*it)) {
+        warnings.push(format!(
+            "several nodes announce {address:?}; give each an address that the others can reach"
+        ));
     }
     if rows.len() < wanted as usize {
         warnings.push(format!(

@@ -347,6 +347,24 @@ fn handover_loses_no_write_when_its_successor_is_lost() {
 }
 
 #[test]
+fn member_on_a_closed_node_leads_if_no_other_is_left() {
+    for admission in [NodeAdmission::Cordoned, NodeAdmission::Draining] {
+        let mut stores = Stores::new(&["a", "b", "c"], 1);
+        let (leader, token) = (stores.leader(LOWER), stores.world.group(LOWER).token_last.0);
+        let mut others = stores.sessions.clone();
+        others.retain(|_, it| *it != leader);
+        for node in others.keys().map(|it| node(it)) {
+            done(&stores.world.apply(Command::AdmitNode { node, admission }));
+        }
+        stores.world.expire(&[leader]);
+        let others: Vec<_> = others.into_values().collect();
+        stores.answer(others[0], LOWER, token, 99);
+        stores.answer(others[1], LOWER, token, 105);
+        stores.world.check(LOWER, Phase::Active, Some(others[1]));
+    }
+}
+
+#[test]
 fn released_position_is_awaited_though_the_successor_died_before_the_release() {
     let mut stores = Stores::new(&["a", "b", "c", "d", "e"], 1);
     let (leader, token) = (stores.leader(LOWER), stores.world.group(LOWER).token_last.0);
