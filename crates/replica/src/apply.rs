@@ -40,6 +40,8 @@ pub(crate) struct Applied {
     /// The last entry that a saved snapshot covers.
     snapshot: LogIndex,
     pace: SnapshotPace,
+    /// At a witness: the last entry that `pace` has counted.
+    counted: LogIndex,
     /// The snapshot being saved.
     saving: Option<SnapshotMeta>,
     /// The snapshot being saved from which this witness starts.
@@ -62,6 +64,7 @@ impl Applied {
             clocks: None,
             snapshot: index,
             pace: SnapshotPace::default(),
+            counted: index,
             saving: None,
             starting: None,
             wants_snapshot: false,
@@ -281,11 +284,26 @@ impl Replica {
         }
     }
 
+    /// Counts the entries that this witness may drop towards its next snapshot. Returns the last.
+    fn count_droppable(&mut self, now: Time) -> LogIndex {
+        let through = self.consensus.droppable();
+        let counted = (self.applied.counted).max(self.consensus.snapshot().last.index);
+        if counted < through {
+            for entry in self.consensus.entries(counted.next(), through) {
+                if let Body::Command(envelope) = &entry.body {
+                    self.applied.pace.applied(envelope.size_bytes() as u64, now);
+                }
+            }
+            self.applied.counted = through;
+        }
+        through
+    }
+
     /// Orders a snapshot if enough was applied since the last one. Only one at a time.
     pub(crate) fn maybe_snapshot(&mut self, now: Time, out: &mut Vec<Output>) {
         // A witness covers only what its log need not keep.
         let through = if self.is_witness() {
-            self.consensus.droppable()
+            self.count_droppable(now)
         } else {
             self.applied.index
         };
@@ -294,7 +312,7 @@ impl Replica {
         let is_wanted = self.applied.wants_snapshot && (since > 0 || !self.is_witness());
         let state_bytes = snapshot_pace::size_bytes(&self.state);
         let has_many = since >= self.config.snapshot_entries;
-        let is_due = self.applied.pace.is_due(state_bytes, has_many, now);
+        let is_due = since > 0 && self.applied.pace.is_due(state_bytes, has_many, now);
         if !(is_due || is_wanted) || self.applied.saving.is_some() || through == LogIndex::ZERO {
             return;
         }
@@ -372,7 +390,9 @@ impl Replica {
         self.applied.ahead = None;
         // The new state includes these entries.
         self.applied.unpublished.clear();
-        self.applied.pace = SnapshotPace::default();
+        if !self.is_witness() {
+            self.applied.pace = SnapshotPace::default();
+        }
         self.applied.reset = true;
         self.revocations = Revocations::from_state(self.config.drift, &self.state, now);
         self.silence.replaced(&self.state, now);

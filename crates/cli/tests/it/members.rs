@@ -470,9 +470,7 @@ fn a_member_that_stood_still_while_it_was_removed_exits() {
     assert!(log.contains("was removed from"), "{log}");
 }
 
-/// The unpacked size of the newest snapshot in a data directory, from its header
-/// (`storage/src/snapshot_store.rs`).
-fn snapshot_bytes(data: &Path) -> Option<u64> {
+fn newest_snapshot(data: &Path) -> Option<PathBuf> {
     let mut wait = vec![data.to_owned()];
     let mut newest = None;
     while let Some(directory) = wait.pop() {
@@ -486,8 +484,29 @@ fn snapshot_bytes(data: &Path) -> Option<u64> {
             }
         }
     }
-    let bytes = std::fs::read(newest?.1).ok()?;
+    Some(newest?.1)
+}
+
+/// The unpacked size of the newest snapshot in a data directory, from its header
+/// (`storage/src/snapshot_store.rs`).
+fn snapshot_bytes(data: &Path) -> Option<u64> {
+    let bytes = std::fs::read(newest_snapshot(data)?).ok()?;
     Some(u64::from_le_bytes(bytes.get(32..40)?.try_into().ok()?))
+}
+
+#[test]
+fn a_witness_saves_a_snapshot_after_few_large_entries() {
+    let mut all = Growing::start_with(1, &["--snapshot-entries", "100000"]);
+    let name = all.join(&["--witness"]);
+    all.wait_caught_up(&name);
+    let saved = || newest_snapshot(&all.joined[0].data);
+    let (before, value) = (saved(), "v".repeat(100_000));
+    for _ in 0..50 {
+        all.step(&["kv", "put", "large", &value]);
+    }
+    eventually("the witness saves its place", || {
+        (saved() > before).then_some(())
+    });
 }
 
 #[test]
