@@ -26,7 +26,7 @@ mod stream;
 pub(crate) use dial::{Dialler, dial_forever};
 pub(crate) use handshake::{Introduction, Process};
 pub(crate) use levels::Levels;
-pub(crate) use listen::{PeerListener, accept_forever, configure};
+pub(crate) use listen::{PeerListener, accept_forever, configure, limit_segments};
 pub(crate) use probation::Probation;
 
 use link::Link;

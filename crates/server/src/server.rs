@@ -133,7 +133,7 @@ impl Listeners {
         };
         Ok(Self {
             client: bind("clients", "client_listen", config.client_listen)?,
-            peer: bind("peers", "peer_listen", config.peer_listen)?,
+            peer: bind("peers", "peer_listen", config.peer_listen).inspect(peer::limit_segments)?,
         })
     }
 }

@@ -135,17 +135,18 @@ impl ApiClient {
     /// # Errors
     /// `Invalid`: the address or the certificates cannot be used.
     pub fn lazy(address: &str, options: &ConnectOptions) -> Result<Self, ApiError> {
-        Self::lazy_observed(address, options, drop)
+        Self::lazy_observed(address, options, 0, drop)
     }
 
     /// Like [`lazy`](Self::lazy). Calls `connected` with the time that each look-up and TCP
-    /// connection took.
+    /// connection took. Each `turn` tries another of a name's addresses first.
     ///
     /// # Errors
     /// `Invalid`: the address or the certificates cannot be used.
     pub fn lazy_observed(
         address: &str,
         options: &ConnectOptions,
+        turn: usize,
         connected: impl Fn(Duration) + Clone + Send + 'static,
     ) -> Result<Self, ApiError> {
         let endpoint = Self::endpoint(address, options)?;
@@ -154,8 +155,8 @@ impl ApiClient {
         }
         // A session that has to change its server has no time for a first look-up.
         let lookup = Lookup::start(endpoint.uri().host().unwrap_or_default());
-        let mut tcp = HttpConnector::new_with_resolver(service_fn(async |name: Name| {
-            (Lookup::start(name.as_str()).live_addresses().await).map(Vec::into_iter)
+        let mut tcp = HttpConnector::new_with_resolver(service_fn(move |name: Name| async move {
+            (Lookup::start(name.as_str()).live_addresses(turn).await).map(Vec::into_iter)
         }));
         tcp.enforce_http(false);
         tcp.set_nodelay(true);

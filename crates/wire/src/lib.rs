@@ -23,6 +23,7 @@ pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
 pub use resolver::resolve;
 pub use service::{grpc_timeout, refusal, routes};
 pub use small_buffers::{BoundedDecoder, SmallBuffers};
+pub use txn_size::{request_items_max, set_memory_limit};
 
 mod proto {
     #![expect(

@@ -2,7 +2,6 @@
 //! silent name server takes longer than a session lasts.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::Mutex;
@@ -131,11 +130,12 @@ impl Lookup {
 
     /// Like [`addresses`](Self::addresses), but none for a name that has ceased to exist: unlike a
     /// peer, a client does not check whom it has reached.
-    pub(crate) async fn live_addresses(self) -> io::Result<Vec<SocketAddr>> {
+    pub(crate) async fn live_addresses(self, turn: usize) -> io::Result<Vec<SocketAddr>> {
         let mut addresses = self.clone().addresses().await?;
         // One name may stand for all servers, and a new connection is to find another one.
-        let order = RandomState::new();
-        addresses.sort_by_key(|it| order.hash_one(it));
+        addresses.sort_unstable();
+        let first = turn % addresses.len();
+        addresses.rotate_left(first);
         let host = self.0.borrow();
         match host.is_unknown() {
             true => Err(io::Error::other(host.error.clone())),
@@ -184,6 +184,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    async fn each_turn_begins_at_another_address_however_the_name_server_orders_them() {
+        let host = watch::Sender::new(Host::default());
+        let mut found = [1, 2, 3].map(|it| SocketAddr::from(([127, 0, 0, it], 0)));
+        for (turn, first) in found.into_iter().enumerate() {
+            found.rotate_right(1);
+            host.send_modify(|it| it.finish(Ok(found.to_vec())));
+            let addresses = Lookup(host.subscribe()).live_addresses(turn).await;
+            assert_eq!(addresses.unwrap()[0], first);
+        }
+    }
+
+    #[tokio::test]
     async fn known_addresses_outlast_a_silent_and_a_failed_lookup() {
         let known = resolve("localhost:7").await.unwrap();
         assert!(known[0].ip().is_loopback() && known[0].port() == 7);
@@ -201,7 +213,7 @@ mod tests {
         assert_eq!(addresses().await.unwrap(), known);
         fail();
         assert_eq!(addresses().await.unwrap(), known);
-        assert!(Lookup(host.subscribe()).live_addresses().await.is_err());
+        assert!(Lookup(host.subscribe()).live_addresses(0).await.is_err());
         let mut moved = std::pin::pin!(Lookup(host.subscribe()).moved());
         assert!(
             tokio::time::timeout(Duration::ZERO, &mut moved)

@@ -13,7 +13,7 @@ use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use crate::etcd::etcdserverpb::TxnRequest;
-use crate::txn_size::has_too_many_entries;
+use crate::txn_size::{check_entries, request_items_max};
 
 /// Initial size of a buffer. It grows with the message.
 const BUFFER_BYTES: usize = 512;
@@ -51,10 +51,8 @@ impl<U: Message + Default + 'static> Decoder for BoundedDecoder<U> {
     type Error = Status;
 
     fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
-        if TypeId::of::<U>() == TypeId::of::<TxnRequest>() && has_too_many_entries(bytes.chunk()) {
-            return Err(Status::invalid_argument(
-                "etcdserver: too many operations in txn request",
-            ));
+        if TypeId::of::<U>() == TypeId::of::<TxnRequest>() {
+            check_entries(bytes.chunk(), request_items_max())?;
         }
         self.0.decode(bytes)
     }

@@ -57,6 +57,8 @@ struct Connections {
     calls: ApiClient,
     sessions: ApiClient,
     options: ConnectOptions,
+    /// Which of a name's addresses they try first.
+    turn: usize,
     renewed_at: Instant,
     /// The deadline for the server's first answer; set once TCP has connected.
     answer_due: Arc<OnceLock<Instant>>,
@@ -64,17 +66,18 @@ struct Connections {
 }
 
 impl Connections {
-    fn new(address: &str, options: ConnectOptions) -> Result<Self, ApiError> {
+    fn new(address: &str, options: ConnectOptions, turn: usize) -> Result<Self, ApiError> {
         let answer_due = Arc::new(OnceLock::new());
         let due = Arc::clone(&answer_due);
         let connected = move |took| {
             due.get_or_init(|| Instant::now() + took * HANDSHAKE_ROUND_TRIPS);
         };
         Ok(Self {
-            calls: ApiClient::lazy_observed(address, &options, connected.clone())?,
-            sessions: ApiClient::lazy_observed(address, &options, connected)?,
+            calls: ApiClient::lazy_observed(address, &options, turn, connected.clone())?,
+            sessions: ApiClient::lazy_observed(address, &options, turn, connected)?,
             answer_due,
             options,
+            turn,
             renewed_at: Instant::now(),
             has_answered: false,
         })
@@ -90,8 +93,9 @@ pub(super) struct Endpoint {
 
 impl Endpoint {
     pub(super) fn new(address: String, options: ConnectOptions) -> Result<Self, ApiError> {
+        let turn = crate::backoff::random().u16(..).into();
         Ok(Self {
-            connections: Mutex::new(Connections::new(&address, options)?),
+            connections: Mutex::new(Connections::new(&address, options, turn)?),
             answers: AtomicBool::new(false),
             address,
         })
@@ -135,7 +139,7 @@ impl Endpoint {
         let tls = files.zip(options.tls.as_mut());
         let has_changed = tls.is_some_and(|(files, tls)| files.refresh(tls));
         if has_changed || current.has_answered || is_silent {
-            match Connections::new(&self.address, options) {
+            match Connections::new(&self.address, options, current.turn + 1) {
                 Ok(new) => *current = new,
                 // The files may be half written: the next failure reads them again.
                 Err(error) => tracing::warn!(%error, "cannot use the changed certificates"),

@@ -60,6 +60,7 @@ impl Memory {
 
     pub(super) fn set_limit(&self, limit: Option<u64>) {
         (self.limit).store(limit.unwrap_or(UNLIMITED), Ordering::Relaxed);
+        quorate_wire::set_memory_limit(limit.unwrap_or_else(|| *HOST_BYTES) as usize);
     }
 
     pub(super) fn note(&self, resident: u64) {
@@ -137,7 +138,7 @@ impl Memory {
     /// Describes a shortage for people.
     pub(super) fn shortage(&self) -> Option<String> {
         if self.write_pressure() > self.pressure() {
-            return Some("another server's memory is short".into());
+            return Some("another server's or a witness's memory is short".into());
         }
         let limit = self.limit().filter(|_| self.pressure() > Pressure::None)?;
         let used = self.in_use();

@@ -42,6 +42,13 @@ const SEGMENT_BYTES: u32 = 1_200;
 /// Minimum time between two log lines for the same reason of refusal.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The size is announced to each later dialler, so it holds in both directions.
+pub(crate) fn limit_segments(listener: &std::net::TcpListener) {
+    if let Err(error) = socket2::SockRef::from(listener).set_tcp_mss(SEGMENT_BYTES) {
+        tracing::debug!(%error, "cannot limit the size of segments");
+    }
+}
+
 pub(crate) struct PeerListener {
     pub(crate) listener: TcpListener,
     pub(crate) introduction: Arc<Introduction>,
@@ -95,10 +102,6 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
         record,
         peering,
     } = parts;
-    // It is announced to each dialler, so it holds in both directions.
-    if let Err(error) = socket2::SockRef::from(&listener).set_tcp_mss(SEGMENT_BYTES) {
-        tracing::debug!(%error, "cannot limit the size of segments");
-    }
     let shared = Arc::new(Shared {
         introduction,
         members,

@@ -3,6 +3,7 @@
 use axum::body::{Body, BodyDataStream};
 use bytes::{Buf, BytesMut};
 use futures_util::StreamExt;
+use quorate_wire::request_items_max;
 use serde_json::Value as Json;
 
 use super::json::{self, Malformed};
@@ -10,15 +11,13 @@ use super::json::{self, Malformed};
 /// Largest body, or value of a stream: the largest request in base64, and its field names. The
 /// service checks the exact limit.
 pub(super) const BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Most fields and list items of one value. Each takes hundreds of bytes once it is parsed.
-const ITEMS_MAX: usize = 65_536;
 
 /// Why there is no next value.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Trouble {
     /// The body is not valid JSON.
     Malformed(Malformed),
-    /// The body exceeds [`BYTES_MAX`] or [`ITEMS_MAX`].
+    /// The body exceeds [`BYTES_MAX`] or [`request_items_max`].
     TooLarge,
     /// The caller disconnected.
     Gone,
@@ -106,7 +105,7 @@ impl Values {
 /// Counts punctuation, of which keys and values have none: they are in base64.
 fn has_too_many_items(json: &[u8]) -> bool {
     let marks = json.iter().filter(|it| matches!(it, b',' | b'{' | b'['));
-    json.len() > ITEMS_MAX && marks.count() > ITEMS_MAX
+    json.len() > request_items_max() && marks.count() > request_items_max()
 }
 
 #[cfg(test)]
@@ -142,7 +141,7 @@ mod tests {
         assert_eq!(only, Ok(Some(serde_json::json!({}))));
         let cut = values(&["{\"a\":"]).only().await;
         assert_eq!(cut, Err(Trouble::Malformed("unexpected EOF".to_owned())));
-        let dense = format!("[{}0]", "0,".repeat(ITEMS_MAX)).leak();
+        let dense = format!("[{}0]", "0,".repeat(request_items_max())).leak();
         assert_eq!(values(&[dense]).only().await, Err(Trouble::TooLarge));
         let large = "x".repeat(BYTES_MAX / 2 + 1).leak();
         let large = values(&[large, large]).only().await;
