@@ -707,3 +707,20 @@ fn primary_in_a_new_session_leads_again_though_no_replica_has_a_vote() {
     assert_eq!(set.wait_well(), 0);
     (0..3).for_each(|n| assert_eq!(set.redis(n, &["get", "first"]), "1"));
 }
+
+#[test]
+fn stopped_agent_waits_for_drained_replicas_to_catch_up() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    for node in ["n1.db", "n2.db"] {
+        set.cluster.run(&["node", "drain", node, "--yes"]).ok();
+    }
+    for n in [1, 2] {
+        set.redis(n, &["client", "pause", "1000", "write"]);
+    }
+    assert_eq!(set.redis(0, &["set", "last", "1"]), "OK");
+    set.nodes[0].agent.as_ref().unwrap().signal(Signal::TERM);
+    assert_eq!(set.redis(set.wait_primary(0), &["get", "last"]), "1");
+}

@@ -439,17 +439,16 @@ impl Manager {
         else {
             return;
         };
-        let successor = handover
-            .successor
-            .as_ref()
-            .and_then(|it| self.peers.get(it));
-        let successor = successor
-            .filter(|it| self.is_fresh(now, it))
-            .map(|it| &it.status);
-        let linked = successor.filter(|it| it.role.as_ref().is_some_and(Role::is_linked));
-        let reached = linked
-            .and_then(|it| it.position)
-            .filter(|it| it.token == token);
+        // If the servers name no successor, their poll may still elect any member.
+        let may_succeed = |peer: &&Status| match &handover.successor {
+            Some(node) => peer.node == *node,
+            None => (self.hosting.assignment.as_ref()).is_some_and(|it| peer.has_vote(&it.set)),
+        };
+        let fresh = self.peers.values().filter(|it| self.is_fresh(now, it));
+        let reached = (fresh.map(|it| &it.status).filter(may_succeed))
+            .filter(|it| it.role.as_ref().is_some_and(Role::is_linked))
+            .filter_map(|it| it.position.filter(|at| at.token == token))
+            .max();
         let is_quiet = self
             .current(now)
             .zip(handover.quiesced_at)
@@ -458,8 +457,8 @@ impl Manager {
             });
         let has_caught_up = is_quiet && reached.is_some() && reached >= self.position(now);
         let is_overdue = now >= handover.deadline;
-        let is_leaving = self.wishes.leaves_at.is_some();
-        let must_go = handover.successor.is_none() || is_overdue && is_leaving;
+        let is_leaving = self.wishes.leaves_at.is_some() || handover.successor.is_none();
+        let must_go = handover.successor.is_none() && reached.is_none() || is_overdue && is_leaving;
         // A successor that needs half of the time for the earlier writes would only stall clients.
         let is_close = reached.is_some()
             && reached >= handover.start
