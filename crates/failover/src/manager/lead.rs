@@ -191,7 +191,11 @@ impl Manager {
     /// The agent is to stop. Withdraw from the group if [`has_tenure`](Self::has_tenure), and go on
     /// until [`has_left`](Self::has_left).
     pub fn on_leave(&mut self, now: Time) {
-        self.wishes.leaves_at.get_or_insert(now);
+        let since = *self.wishes.leaves_at.get_or_insert(now);
+        // A switch that is under way can no longer be declined, so it gets the full time.
+        if let Some(handover) = self.lead.as_mut().and_then(|it| it.handover.as_mut()) {
+            handover.deadline = handover.deadline.max(since + HANDOVER_TIMEOUT);
+        }
     }
 
     /// Whether the agent may exit. A former primary stays until it follows its successor, because
@@ -458,12 +462,11 @@ impl Manager {
         let has_caught_up = is_quiet && reached.is_some() && reached >= self.position(now);
         let is_overdue = now >= handover.deadline;
         let is_leaving = self.wishes.leaves_at.is_some() || handover.successor.is_none();
-        let must_go = handover.successor.is_none() && reached.is_none() || is_overdue && is_leaving;
         // A successor that needs half of the time for the earlier writes would only stall clients.
         let is_close = reached.is_some()
             && reached >= handover.start
             && now + HANDOVER_TIMEOUT / 2 <= handover.deadline;
-        if has_caught_up || must_go {
+        if has_caught_up || is_overdue && is_leaving {
             let last = self.position(now).filter(|_| has_caught_up);
             self.stop_leading(now);
             let stopping = self.stopping.as_mut().expect("it has just led");
