@@ -13,6 +13,7 @@ use quorate_coord::{Command, OperationCommand, ShardCommand, State};
 use quorate_types::Time;
 
 pub use self::queue::{Cost, FairQueue, Flow, Ticket};
+use crate::snapshot_pace::txn_entries;
 
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// A wait of this length counts as overload, until none was as long for [`CALM_TIME`].
@@ -20,6 +21,9 @@ const WAIT_LONG: Duration = Duration::from_millis(200);
 const CALM_TIME: Duration = Duration::from_secs(5);
 /// A shorter overload is a burst, which does not change the cluster's mode.
 const BURST_MAX: Duration = Duration::from_secs(1);
+/// A transaction without nested ones has at most so many entries. Larger ones fill the log faster
+/// than snapshots empty it, even if they only delete.
+const FLAT_ENTRIES_MAX: usize = 3 * 128;
 /// What a waiting request takes beside its content.
 const REQUEST_BYTES: u64 = 4 << 10;
 /// The bytes that each class of writes may have in the log unapplied, for each [`ROUND_TRIP`].
@@ -142,7 +146,7 @@ impl WriteCost {
             ),
         };
         let grows = match command {
-            Command::Kv { op, .. } => puts(op),
+            Command::Kv { op, .. } => puts(op) || txn_entries(op) > FLAT_ENTRIES_MAX,
             Command::CreateGroups { .. }
             | Command::CreateShards { .. }
             | Command::GrantLease { .. } => true,

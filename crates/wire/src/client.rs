@@ -1,5 +1,6 @@
 //! The client's side: the API of one server over one channel, in plain types. The SDK adds retries.
 
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -135,19 +136,19 @@ impl ApiClient {
     /// # Errors
     /// `Invalid`: the address or the certificates cannot be used.
     pub fn lazy(address: &str, options: &ConnectOptions) -> Result<Self, ApiError> {
-        Self::lazy_observed(address, options, 0, drop)
+        Self::lazy_observed(address, options, None, |_, _| {})
     }
 
     /// Like [`lazy`](Self::lazy). Calls `connected` with the time that each look-up and TCP
-    /// connection took. Each `turn` tries another of a name's addresses first.
+    /// connection took, and the address reached. Of a name's addresses, it tries `after` last.
     ///
     /// # Errors
     /// `Invalid`: the address or the certificates cannot be used.
     pub fn lazy_observed(
         address: &str,
         options: &ConnectOptions,
-        turn: usize,
-        connected: impl Fn(Duration) + Clone + Send + 'static,
+        after: Option<IpAddr>,
+        connected: impl Fn(Duration, Option<IpAddr>) + Clone + Send + 'static,
     ) -> Result<Self, ApiError> {
         let endpoint = Self::endpoint(address, options)?;
         if address.starts_with("unix:") {
@@ -156,7 +157,7 @@ impl ApiClient {
         // A session that has to change its server has no time for a first look-up.
         let lookup = Lookup::start(endpoint.uri().host().unwrap_or_default());
         let mut tcp = HttpConnector::new_with_resolver(service_fn(move |name: Name| async move {
-            (Lookup::start(name.as_str()).live_addresses(turn).await).map(Vec::into_iter)
+            (Lookup::start(name.as_str()).live_addresses(after).await).map(Vec::into_iter)
         }));
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
@@ -172,7 +173,10 @@ impl ApiClient {
                     // The former address of a restarted pod never answers.
                     () = moved => tcp.oneshot(uri).await,
                 };
-                stream.inspect(|_| connected(began.elapsed()))
+                stream.inspect(|it| {
+                    let reached = it.inner().peer_addr().ok();
+                    connected(began.elapsed(), reached.map(|it| it.ip()));
+                })
             }
         });
         Ok(Self::over(endpoint.connect_with_connector_lazy(connector)))

@@ -2,6 +2,7 @@
 //! silent name server takes longer than a session lasts.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::Mutex;
@@ -130,12 +131,8 @@ impl Lookup {
 
     /// Like [`addresses`](Self::addresses), but none for a name that has ceased to exist: unlike a
     /// peer, a client does not check whom it has reached.
-    pub(crate) async fn live_addresses(self, turn: usize) -> io::Result<Vec<SocketAddr>> {
-        let mut addresses = self.clone().addresses().await?;
-        // One name may stand for all servers, and a new connection is to find another one.
-        addresses.sort_unstable();
-        let first = turn % addresses.len();
-        addresses.rotate_left(first);
+    pub(crate) async fn live_addresses(self, after: Option<IpAddr>) -> io::Result<Vec<SocketAddr>> {
+        let addresses = in_turn(self.clone().addresses().await?, after);
         let host = self.0.borrow();
         match host.is_unknown() {
             true => Err(io::Error::other(host.error.clone())),
@@ -163,6 +160,21 @@ impl Lookup {
     }
 }
 
+/// One name may stand for all servers, and a new connection is to find another one. So IPv4 and
+/// IPv6 each begin after the address in use, or at random. The system's preference for one stays.
+fn in_turn(mut addresses: Vec<SocketAddr>, after: Option<IpAddr>) -> Vec<SocketAddr> {
+    let prefers_v6 = addresses.first().is_some_and(SocketAddr::is_ipv6);
+    addresses.sort_unstable_by_key(|it| (it.is_ipv6() != prefers_v6, *it));
+    for family in addresses.chunk_by_mut(|a, b| a.is_ipv6() == b.is_ipv6()) {
+        let first = match after {
+            Some(used) => family.partition_point(|it| it.ip() <= used),
+            None => RandomState::new().hash_one(()) as usize,
+        };
+        family.rotate_left(first % family.len());
+    }
+    addresses
+}
+
 /// The addresses of `host:port`. While name servers fail or are slow, these are the last known.
 ///
 /// # Errors
@@ -183,15 +195,17 @@ pub async fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn each_turn_begins_at_another_address_however_the_name_server_orders_them() {
-        let host = watch::Sender::new(Host::default());
-        let mut found = [1, 2, 3].map(|it| SocketAddr::from(([127, 0, 0, it], 0)));
-        for (turn, first) in found.into_iter().enumerate() {
-            found.rotate_right(1);
-            host.send_modify(|it| it.finish(Ok(found.to_vec())));
-            let addresses = Lookup(host.subscribe()).live_addresses(turn).await;
-            assert_eq!(addresses.unwrap()[0], first);
+    #[test]
+    fn the_address_in_use_is_the_last_of_its_family() {
+        let v4 = |it| SocketAddr::from(([127, 0, 0, it], 0));
+        let v6 = |it| SocketAddr::from(([it; 16], 0));
+        let found = vec![v6(2_u8), v4(3), v6(1), v4(1), v4(1), v4(2), v6(3)];
+        for (used, next) in [(1, 2), (2, 3), (3, 1)] {
+            let after = |used: SocketAddr| in_turn(found.clone(), Some(used.ip()));
+            assert_eq!(
+                (after(v6(used))[0], after(v4(used))[3]),
+                (v6(next), v4(next))
+            );
         }
     }
 
@@ -213,7 +227,7 @@ mod tests {
         assert_eq!(addresses().await.unwrap(), known);
         fail();
         assert_eq!(addresses().await.unwrap(), known);
-        assert!(Lookup(host.subscribe()).live_addresses(0).await.is_err());
+        assert!(Lookup(host.subscribe()).live_addresses(None).await.is_err());
         let mut moved = std::pin::pin!(Lookup(host.subscribe()).moved());
         assert!(
             tokio::time::timeout(Duration::ZERO, &mut moved)

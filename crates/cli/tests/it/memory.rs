@@ -116,6 +116,25 @@ async fn large_requests_are_refused_before_they_have_arrived() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn waiting_transactions_count_with_their_decoded_size() {
+    use pb::request_op::Request::{RequestRange, RequestTxn};
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let txn = |op| pb::TxnRequest {
+        failure: vec![pb::RequestOp { request: Some(op) }; 60],
+        ..Default::default()
+    };
+    let read = pb::RangeRequest {
+        key: "k".into(),
+        ..Default::default()
+    };
+    let request = txn(RequestTxn(txn(RequestRange(read))));
+    limited.flood("etcdserverpb.KV/Txn", request).await;
+    limited.assert_well().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn unread_answers_of_calls_and_streams_stay_within_the_limit() {
     for method in ["Leader", "Observe"] {
         let Some(limited) = Limited::start().await else {

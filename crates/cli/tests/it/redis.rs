@@ -713,7 +713,7 @@ fn stopped_agent_waits_for_drained_replicas_to_catch_up() {
     if !has_redis() {
         return;
     }
-    let mut set = Set::started(3);
+    let set = Set::started(3);
     for node in ["n1.db", "n2.db"] {
         set.cluster.run(&["node", "drain", node, "--yes"]).ok();
     }

@@ -1,5 +1,6 @@
 //! The connections to one endpoint, and when they are made anew.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -52,13 +53,17 @@ pub(crate) enum Traffic {
     Sessions,
 }
 
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no holder of this lock panics")
+}
+
 /// Both connect on first use.
 struct Connections {
     calls: ApiClient,
     sessions: ApiClient,
     options: ConnectOptions,
-    /// Which of a name's addresses they try first.
-    turn: usize,
+    /// The address that each has last reached, by [`Traffic`].
+    reached: Arc<Mutex<[Option<IpAddr>; 2]>>,
     renewed_at: Instant,
     /// The deadline for the server's first answer; set once TCP has connected.
     answer_due: Arc<OnceLock<Instant>>,
@@ -66,18 +71,26 @@ struct Connections {
 }
 
 impl Connections {
-    fn new(address: &str, options: ConnectOptions, turn: usize) -> Result<Self, ApiError> {
+    fn new(
+        address: &str,
+        options: ConnectOptions,
+        after: Option<IpAddr>,
+    ) -> Result<Self, ApiError> {
         let answer_due = Arc::new(OnceLock::new());
-        let due = Arc::clone(&answer_due);
-        let connected = move |took| {
-            due.get_or_init(|| Instant::now() + took * HANDSHAKE_ROUND_TRIPS);
+        let reached = Arc::new(Mutex::new([after, None]));
+        let connect = |traffic: Traffic| {
+            let (due, reached) = (Arc::clone(&answer_due), Arc::clone(&reached));
+            ApiClient::lazy_observed(address, &options, after, move |took, ip| {
+                due.get_or_init(|| Instant::now() + took * HANDSHAKE_ROUND_TRIPS);
+                lock(&reached)[traffic as usize] = ip;
+            })
         };
         Ok(Self {
-            calls: ApiClient::lazy_observed(address, &options, turn, connected.clone())?,
-            sessions: ApiClient::lazy_observed(address, &options, turn, connected)?,
+            calls: connect(Traffic::Calls)?,
+            sessions: connect(Traffic::Sessions)?,
             answer_due,
             options,
-            turn,
+            reached,
             renewed_at: Instant::now(),
             has_answered: false,
         })
@@ -93,18 +106,15 @@ pub(super) struct Endpoint {
 
 impl Endpoint {
     pub(super) fn new(address: String, options: ConnectOptions) -> Result<Self, ApiError> {
-        let turn = crate::backoff::random().u16(..).into();
         Ok(Self {
-            connections: Mutex::new(Connections::new(&address, options, turn)?),
+            connections: Mutex::new(Connections::new(&address, options, None)?),
             answers: AtomicBool::new(false),
             address,
         })
     }
 
     fn lock(&self) -> MutexGuard<'_, Connections> {
-        self.connections
-            .lock()
-            .expect("no holder of this lock panics")
+        lock(&self.connections)
     }
 
     pub(super) fn api(&self, traffic: Traffic) -> ApiClient {
@@ -139,7 +149,8 @@ impl Endpoint {
         let tls = files.zip(options.tls.as_mut());
         let has_changed = tls.is_some_and(|(files, tls)| files.refresh(tls));
         if has_changed || current.has_answered || is_silent {
-            match Connections::new(&self.address, options, current.turn + 1) {
+            let [calls, sessions] = *lock(&current.reached);
+            match Connections::new(&self.address, options, sessions.or(calls)) {
                 Ok(new) => *current = new,
                 // The files may be half written: the next failure reads them again.
                 Err(error) => tracing::warn!(%error, "cannot use the changed certificates"),

@@ -14,6 +14,7 @@ use super::answers::LARGE_BYTES;
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
 use crate::admission::answer_copies;
 use crate::admission::turn::Pace;
+use crate::http::meter::Meter;
 use crate::publish::Version;
 
 /// Answers with this many keys are converted on a blocking thread.
@@ -198,6 +199,7 @@ impl Kv for Etcd {
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
+        Meter::count_entries(entries(&request)).map_err(errors::of_refusal)?;
         self.check_quota(&caller, super::quota::of_txn(&request))
             .await?;
         check_counts(&request, TXN_OPS_MAX)?;
@@ -319,6 +321,21 @@ fn check_counts(txn: &pb::TxnRequest, max: usize) -> Result<(), Status> {
         return Err(errors::of_kv(&error));
     }
     Ok(())
+}
+
+/// Comparisons and operations, with the nested ones.
+fn entries(txn: &pb::TxnRequest) -> usize {
+    let of_op = |op: &pb::RequestOp| match &op.request {
+        Some(pb::request_op::Request::RequestTxn(nested)) => 1 + entries(nested),
+        _ => 1,
+    };
+    txn.compare.len()
+        + txn
+            .success
+            .iter()
+            .chain(&txn.failure)
+            .map(of_op)
+            .sum::<usize>()
 }
 
 impl Etcd {

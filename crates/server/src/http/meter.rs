@@ -27,6 +27,8 @@ use crate::{access, etcd};
 const CALL_BYTES: usize = 8 << 10;
 /// A request is in memory as it arrived, and decoded.
 const COPIES: usize = 2;
+/// What a transaction's comparison or operation takes until it is answered.
+const ENTRY_BYTES: usize = 600;
 /// A client that stops in the middle of a large request must not keep its memory.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// The streams of a connection with this many open calls are the first to be ended.
@@ -105,7 +107,8 @@ impl Meter {
             request.map(|body| Body::new(Upload::new(body, Arc::clone(&intake), is_grpc)))
         };
         let paced = Paced::new(Arc::clone(&self.lane));
-        let (mut head, body) = paced.run(handler(request)).await.into_parts();
+        let handled = INTAKE.scope(Arc::clone(&intake), handler(request));
+        let (mut head, body) = paced.run(handled).await.into_parts();
         // They may hold a seat, which must not wait for the client.
         head.extensions.clear();
         let checked = lock(&intake).as_ref().map(drop).map_err(Refusal::clone);
@@ -140,6 +143,15 @@ impl Meter {
         }
     }
 
+    /// Counts the entries of the current call's request, which grow a hundredfold in decoding.
+    pub(crate) fn count_entries(entries: usize) -> Result<(), Refusal> {
+        let grow = |intake: &SharedIntake| match &mut *lock(intake) {
+            Ok(intake) => intake.grow_to(entries * ENTRY_BYTES),
+            Err(refusal) => Err(*refusal),
+        };
+        INTAKE.try_with(grow).unwrap_or(Ok(()))
+    }
+
     /// Paces a task that a call has spawned.
     pub(crate) fn pace<F: Future + Send + 'static>(&self, work: F) -> Running<F> {
         Paced::new(Arc::clone(&self.background_lane)).run(work)
@@ -164,6 +176,10 @@ impl Meter {
 
 /// A request's memory, or why its body was cut short.
 type SharedIntake = Arc<Mutex<Result<Intake, Refusal>>>;
+
+tokio::task_local! {
+    static INTAKE: SharedIntake;
+}
 
 fn lock(intake: &SharedIntake) -> MutexGuard<'_, Result<Intake, Refusal>> {
     intake.lock().expect("no holder of this lock panics")
