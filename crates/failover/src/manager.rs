@@ -24,6 +24,8 @@ use sync::SyncState;
 
 /// How often the database and the peers are asked while a client waits for the outcome.
 const HASTE: Duration = Duration::from_millis(4);
+/// A change of members takes several rounds of questions, which must not grow with the TTL.
+const ASK_INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// The pause before a report is repeated that the servers have not acted on.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -475,7 +477,7 @@ impl Manager {
         if is_handing_over {
             HASTE
         } else {
-            self.settings.ttl / 8
+            (self.settings.ttl / 8).min(ASK_INTERVAL_MAX)
         }
     }
 

@@ -223,6 +223,7 @@ impl Runner {
     /// Manages the database until `stop` is ready, and a primary has handed over.
     pub(crate) async fn run(mut self, stop: impl Future<Output = ()>) -> Result<(), AgentError> {
         let (mut stop, mut is_stopping) = (pin!(stop), false);
+        let mut has_withdrawn = false;
         self.step().await?;
         while !self.manager.has_left(boot_time()) {
             let wait = self.manager.wake_at(boot_time()).since(boot_time());
@@ -240,11 +241,14 @@ impl Runner {
                 }
                 () = &mut stop, if !is_stopping => {
                     is_stopping = true;
-                    self.leave();
+                    self.manager.on_leave(boot_time());
                 }
                 () = tokio::time::sleep(wait) => {}
             }
             self.step().await?;
+            // An election that was under way may give it a tenure after the signal.
+            has_withdrawn =
+                is_stopping && self.manager.has_tenure() && (has_withdrawn || self.withdraw());
             if let Some((to, status)) = reply {
                 // The asker may be gone.
                 let _ = to.send(status);
@@ -263,14 +267,16 @@ impl Runner {
         Ok(())
     }
 
-    fn leave(&mut self) {
-        self.manager.on_leave(boot_time());
-        let hands_over = self.manager.has_tenure() && !self.backbone.is_paused;
-        if let Some(session) = self.backbone.session.clone().filter(|_| hands_over) {
-            let shard = self.handle.shard.clone();
-            self.tasks
-                .spawn(async move { drop(session.withdraw([shard]).await) });
-        }
+    /// Asks the servers for a handover. Returns whether it could.
+    fn withdraw(&mut self) -> bool {
+        let Some(session) = (self.backbone.session.clone()).filter(|_| !self.backbone.is_paused)
+        else {
+            return false;
+        };
+        let shard = self.handle.shard.clone();
+        self.tasks
+            .spawn(async move { drop(session.withdraw([shard]).await) });
+        true
     }
 
     fn on_group(&mut self, group: Option<GroupDetail>) {

@@ -397,6 +397,8 @@ impl Manager {
         match log.filter(|_| token > self.stored.led && self.may_lead(now, token)) {
             Some(log) => {
                 self.stored.begin_tenure(token, &log);
+                // An agent that is elected while it stops needs the full time to hand over.
+                self.wishes.leaves_at = self.wishes.leaves_at.map(|_| now);
                 self.lead = Some(Lead {
                     token,
                     deadline: Time::ZERO,
