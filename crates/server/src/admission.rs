@@ -5,6 +5,7 @@
 
 mod fullness;
 mod intake;
+mod lag;
 pub(crate) mod memory;
 pub(crate) mod report;
 pub(crate) mod turn;
@@ -33,6 +34,8 @@ use crate::metrics::Metrics;
 
 /// Memory for the waiting requests of one class.
 const WAITING_BYTES_MAX: u64 = 256 << 20;
+/// A server that stays behind must not stop bulk writes.
+const LAG_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// An answer of this size is bulk. It stays in memory until its client has read it.
 pub(crate) const BULK_ANSWER_BYTES: usize = 1 << 20;
 /// An answer of this size waits for admission, and is encoded on another thread. For smaller ones
@@ -247,7 +250,20 @@ impl Admission {
         if grows && self.memory.write_pressure() >= refused_from {
             return Err(self.refuse(class));
         }
-        self.admit(class, user, cost).await
+        let seat = self.admit(class, user, cost).await?;
+        let visits_much = class == Class::BulkWrites && cost.units > cost.bytes;
+        while visits_much
+            && self.memory.lag.is_anywhere(Instant::now())
+            && seat.since.elapsed() < LAG_PAUSE_MAX
+        {
+            tokio::time::sleep(LAG_PAUSE_MAX / 50).await;
+        }
+        Ok(seat)
+    }
+
+    /// A client has waited since then for this server to apply a committed entry.
+    pub(crate) fn note_apply_wait(&self, since: Instant) {
+        self.memory.lag.note_wait(since, Instant::now());
     }
 
     /// Waits until a read of many keys or groups may run. Keep the seat until its answer is
@@ -325,8 +341,12 @@ impl Admission {
     /// Waits until a watch may read old changes. It cannot be refused, so it lines up again, behind
     /// those that can still finish in time.
     pub(crate) async fn admit_catch_up(&self, user: &Principal) -> Seat {
+        let (since, timeout) = (Instant::now(), ORIGIN.try_get().unwrap_or_default().timeout);
         loop {
+            // Its client would probably leave in the middle, so it takes only a seat that is free.
+            let is_late = timeout.is_some_and(|it| (it / 2..it).contains(&since.elapsed()));
             if self.may_catch_up()
+                && !(is_late && self.shares[Class::CatchUps as usize].lock().waiting() > 0)
                 && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
             {
                 return seat;

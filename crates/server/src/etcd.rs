@@ -167,11 +167,7 @@ impl Etcd {
             other => unreachable!("a proposal was answered with {other:?}"),
         };
         // The change is applied already: don't wait long if this server lags.
-        let _ = tokio::time::timeout(
-            Duration::from_secs(1),
-            self.api.publisher.reached(index, Revision::ZERO),
-        )
-        .await;
+        self.api.calls.applied(index, Duration::from_secs(1)).await;
         Ok(outcome)
     }
 
@@ -190,7 +186,9 @@ impl Etcd {
         };
         let publisher = &self.api.publisher;
         let reached = async {
+            let since = std::time::Instant::now();
             drop(publisher.reached(index, Revision::ZERO).await);
+            self.api.calls.admission.note_apply_wait(since);
             let mut changes = publisher.changes();
             loop {
                 let version = publisher.version();

@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
 use super::fullness::{Fullness, PeerFullness};
+use super::lag::Lag;
 
 /// The rest is for snapshots, the kernel's buffers, and what other servers have admitted.
 const SHORT_PERCENT: u64 = 65;
@@ -41,6 +42,8 @@ pub(crate) struct Memory {
     /// The last reading. Memory that an answer has freed stays with the process at first.
     resident: AtomicU64,
     peers: PeerFullness,
+    /// Reported in the same byte.
+    pub(super) lag: Lag,
 }
 
 impl Memory {
@@ -51,6 +54,7 @@ impl Memory {
             unsent: Arc::default(),
             resident: AtomicU64::new(0),
             peers: PeerFullness::default(),
+            lag: Lag::default(),
         }
     }
 
@@ -105,12 +109,14 @@ impl Memory {
 
     /// The byte that tells a peer how full memory is.
     pub(crate) fn report(&self) -> u8 {
-        (self.peers).encode(Fullness::at_percent(self.percent()), Instant::now())
+        let now = Instant::now();
+        (self.peers).encode(Fullness::at_percent(self.percent()), now) | self.lag.encode(now)
     }
 
     /// Takes a peer's [`report`](Self::report).
     pub(crate) fn note_report(&self, byte: u8) {
         self.peers.note(byte, Instant::now());
+        self.lag.note_report(byte, Instant::now());
     }
 
     /// The memory for open streams of keep-alives. It does not shrink, since leases depend on them.

@@ -1,0 +1,73 @@
+//! Whether a server applies entries later than the leader. Every server does the work of a bulk
+//! write, so without this the fastest would set the pace, and the others' clients would wait.
+//!
+//! It travels in the byte of [`fullness`](super::fullness), and is passed on in the same way.
+
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use super::lock;
+
+/// A client that waits this long for its server to apply an entry shows lag.
+const WAIT_LONG: Duration = Duration::from_millis(60);
+/// A little longer than the time between two reports.
+const VALID_FOR: Duration = Duration::from_millis(60);
+const OWN_BIT: u8 = 1 << 4;
+const RELAYED_BIT: u8 = 1 << 5;
+
+/// Until when this server lags, a peer does, and a peer's peer does.
+#[derive(Debug, Default)]
+pub(super) struct Lag(Mutex<[Option<Instant>; 3]>);
+
+impl Lag {
+    pub(super) fn note_wait(&self, since: Instant, now: Instant) {
+        let waited = now.saturating_duration_since(since);
+        if waited >= WAIT_LONG {
+            lock(&self.0)[0] = Some(now + (waited / 2).clamp(VALID_FOR, Duration::from_secs(1)));
+        }
+    }
+
+    fn flags(&self, now: Instant) -> [bool; 3] {
+        lock(&self.0).map(|until| Some(now) < until)
+    }
+
+    pub(super) fn encode(&self, now: Instant) -> u8 {
+        let [own, peer, _] = self.flags(now).map(u8::from);
+        own * OWN_BIT + peer * RELAYED_BIT
+    }
+
+    pub(super) fn note_report(&self, byte: u8, now: Instant) {
+        for (at, bit) in [(1, OWN_BIT), (2, RELAYED_BIT)] {
+            if byte & bit != 0 {
+                lock(&self.0)[at] = Some(now + VALID_FOR);
+            }
+        }
+    }
+
+    pub(super) fn is_anywhere(&self, now: Instant) -> bool {
+        self.flags(now).contains(&true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_wait_reaches_the_other_follower_and_does_not_circle() {
+        let [slow, leader, other] = [(); 3].map(|()| Lag::default());
+        let since = Instant::now();
+        slow.note_wait(since, since + WAIT_LONG / 2);
+        assert!(!slow.is_anywhere(since));
+        let mut now = since + WAIT_LONG;
+        slow.note_wait(since, now);
+        leader.note_report(slow.encode(now), now);
+        let seen = [(); 4].map(|()| {
+            other.note_report(leader.encode(now), now);
+            leader.note_report(other.encode(now), now);
+            now += VALID_FOR / 2;
+            other.is_anywhere(now)
+        });
+        assert_eq!(seen, [true, true, false, false]);
+    }
+}
