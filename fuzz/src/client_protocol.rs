@@ -71,6 +71,10 @@ pub fn run(data: &[u8]) {
         44 => drop(round::<api::OverloadView>(bytes)),
         45 => drop(round::<api::PinMode>(bytes)),
         46 => drop(round::<api::LimitRate>(bytes)),
+        47 => drop(round::<api::DivergenceList>(bytes)),
+        48 => drop(round::<api::ListDivergences>(bytes)),
+        49 => drop(round::<api::ReportTail>(bytes)),
+        50 => drop(round::<api::SteerDivergence>(bytes)),
         _ => {}
     }
 }

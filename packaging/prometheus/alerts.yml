@@ -142,6 +142,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} operations wait for a decision: see quorate op list."
+      - alert: QuorateDivergencesOpen
+        expr: max by (job, cluster) (quorate_divergences_open) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} divergences wait for a decision: see quorate divergence list."
+      - alert: QuorateDivergencesUnsaved
+        expr: max by (job, cluster) (quorate_divergences_unsaved) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} replicas cannot save their diverged writes: see quorate divergence list."
       - alert: QuorateAgentsMissing
         expr: max by (job, cluster) (quorate_agents_missing) > 0
         for: 10m

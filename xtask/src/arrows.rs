@@ -46,7 +46,8 @@ const TABLE: &[Row] = &[
             "wire",
         ],
     ),
-    row("client", &["types", "wire"]),
+    row("merge", &["types"]),
+    row("client", &["types", "wire", "merge"]),
     row("failover", &["types"]),
     row("fence", &[]),
     row("agent", &["times", "wire", "client", "failover"]),
@@ -84,6 +85,7 @@ const TABLE: &[Row] = &[
             "wire",
             "client",
             "failover",
+            "merge",
         ],
     ),
 ];

@@ -1,6 +1,7 @@
 //! Manages replicated databases (docs/failover.md). `quorate-failover` decides; this has its I/O.
 
 pub(crate) mod config;
+mod divergence;
 mod exec;
 mod hosting;
 mod peers;

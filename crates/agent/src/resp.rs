@@ -5,6 +5,8 @@ mod tls;
 
 use std::io;
 
+use redis_protocol::resp2::encode::encode_borrowed;
+use redis_protocol::resp2::types::BorrowedFrame;
 pub use redis_protocol::resp2::types::OwnedFrame as Frame;
 pub(crate) use reply::Reply;
 use serde::Deserialize;
@@ -104,6 +106,31 @@ fn decode(buffer: &[u8], bytes_max: usize) -> io::Result<Option<(Frame, usize)>>
     }
 }
 
+/// Commands for one round trip.
+#[derive(Default)]
+pub struct Pipeline {
+    bytes: Vec<u8>,
+    count: usize,
+}
+
+impl Pipeline {
+    /// Adds a command.
+    pub fn push(&mut self, words: &[impl AsRef<[u8]>]) {
+        let words: Vec<_> = words
+            .iter()
+            .map(|it| BorrowedFrame::BulkString(it.as_ref()))
+            .collect();
+        let (frame, start) = (BorrowedFrame::Array(&words), self.bytes.len());
+        self.bytes.resize(start + frame.encode_len(false), 0);
+        encode_borrowed(&mut self.bytes[start..], &frame, false).expect("the buffer has its size");
+        self.count += 1;
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+}
+
 /// One connection. After an error, drop it.
 pub struct Connection {
     stream: Box<dyn Stream>,
@@ -166,9 +193,27 @@ impl Connection {
     /// # Errors
     /// The connection has ended.
     pub async fn send(&mut self, commands: &[&[&str]]) -> io::Result<()> {
-        let encode = |words: &&[&str]| Reply::texts(words.iter()).encode(false);
-        self.write(&commands.iter().flat_map(encode).collect::<Vec<_>>())
-            .await
+        let mut pipeline = Pipeline::default();
+        commands.iter().for_each(|words| pipeline.push(words));
+        self.write(&pipeline.bytes).await
+    }
+
+    /// Returns a reply for each command. The server's refusals are among them.
+    ///
+    /// # Errors
+    /// Those of [`read`](Self::read).
+    pub async fn run(&mut self, pipeline: Pipeline) -> io::Result<Vec<Frame>> {
+        self.write(&pipeline.bytes).await?;
+        let mut replies = Vec::new();
+        for _ in 0..pipeline.count {
+            replies.push(self.read().await?);
+        }
+        Ok(replies)
+    }
+
+    /// Call it when all replies are read.
+    pub(crate) fn into_stream(self) -> Box<dyn Stream> {
+        self.stream
     }
 
     /// Runs a command.

@@ -140,6 +140,8 @@ pub(crate) enum Command {
     Shards(shards::ShardsArgs),
     /// Run replicated Redis or Valkey: create a set, show it, switch its primary, change it.
     Redis(crate::commands::redis::RedisArgs),
+    /// Show, merge or discard the writes that a former leader's successor lacks.
+    Divergence(crate::commands::divergence::DivergenceArgs),
     /// Show or pin the cluster's mode under load, and limit a user's requests.
     Overload(crate::commands::overload::OverloadArgs),
     /// Show and verify the record of who led what, when and why.

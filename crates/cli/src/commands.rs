@@ -9,6 +9,7 @@ pub(crate) mod completion;
 pub(crate) mod contend;
 pub(crate) mod contract;
 pub(crate) mod dev;
+pub(crate) mod divergence;
 pub(crate) mod group;
 pub(crate) mod guard;
 pub(crate) mod import;

@@ -103,6 +103,7 @@ fn start(context: Context, command: Command) -> anyhow::Result<u8> {
             Command::Agent(agent) => agent.run(&context).await,
             Command::Shards(shards) => shards.run(&context).await,
             Command::Redis(redis) => redis.run(&context).await,
+            Command::Divergence(divergence) => divergence.run(&context).await,
             Command::Overload(overload) => overload.run(&context).await,
             Command::Audit(audit) => audit.run(&context).await,
             Command::Proof(proof) => proof.run(&context).await,

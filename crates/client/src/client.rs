@@ -1,6 +1,7 @@
 //! A client of the whole cluster. Any server will do; it finds one that answers.
 
 mod admin;
+mod divergences;
 mod endpoint;
 pub(crate) mod operations;
 mod overload;

@@ -41,6 +41,7 @@ mod backoff;
 mod client;
 mod clock;
 mod deadline;
+pub mod divergence;
 mod error;
 #[cfg(test)]
 mod fake;

@@ -274,6 +274,7 @@ impl State {
             Command::Operations(command) => self.execute_in(cx, envelope, command),
             Command::Names(command) => self.execute_in(cx, envelope, command),
             Command::Overload(command) => self.execute_in(cx, envelope, command),
+            Command::Divergences(command) => self.execute_in(cx, envelope, command),
             Command::ShardMerged { session, shard } => self.merged_shard(cx, *session, shard),
         }
     }

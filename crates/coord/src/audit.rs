@@ -439,6 +439,7 @@ impl Command {
             Self::Operations(command) => command.audit().map(|(_, on)| on),
             Self::Names(command) => command.audit().map(|(_, on)| on),
             Self::Overload(command) => command.audit().map(|(_, on)| on),
+            Self::Divergences(command) => command.audit().map(|(_, on)| on),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::ExpireSessions { .. }

@@ -22,6 +22,7 @@ use crate::access::approvals::Decision;
 use crate::access::owners::NameCommand;
 use crate::access::permissions::Needs;
 use crate::context::Context;
+use crate::divergences::DivergenceCommand;
 use crate::kv::{AuthChange, KvCaller, KvOp};
 use crate::operations::command::OperationCommand;
 use crate::overload::OverloadCommand;
@@ -370,6 +371,8 @@ pub enum Command {
     Names(NameCommand),
     /// A command about load, from feature level 3 on.
     Overload(OverloadCommand),
+    /// A command about divergences, from feature level 3 on.
+    Divergences(DivergenceCommand),
 }
 
 /// The commands of one subsystem, which are defined entirely in its folder.

@@ -72,6 +72,7 @@ impl Command {
             Self::Operations(command) => command.feature_level(),
             Self::Names(command) => command.feature_level(),
             Self::Overload(command) => command.feature_level(),
+            Self::Divergences(command) => command.feature_level(),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::RevokeSession { .. }

@@ -338,6 +338,14 @@ pub enum Rejection {
         /// Its owner.
         owner: Principal,
     },
+    /// The divergence is not in a state for this order.
+    #[error("divergence {id} cannot take this order: {}", show(.why))]
+    CannotSteerDivergence {
+        /// Its number.
+        id: u64,
+        /// The reason.
+        why: Text,
+    },
 }
 
 #[expect(
@@ -374,6 +382,7 @@ impl Rejection {
             | Self::NotEligible { why, .. }
             | Self::MayNotReport { why, .. }
             | Self::CannotSteer { why, .. }
+            | Self::CannotSteerDivergence { why, .. }
             | Self::CannotChangeShard { why, .. } => vec![why],
             Self::OutOfBounds {
                 what,

@@ -14,6 +14,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::access::AccessStore;
 use crate::audit::RecordStore;
+use crate::divergences::DivergenceStore;
 use crate::groups::map::GroupMap;
 use crate::groups::spread::{Balance, Sweep};
 use crate::groups::voters::PollMemories;
@@ -47,6 +48,7 @@ pub(crate) struct Image {
     shards: Arc<ShardStore>,
     polls: PollMemories,
     overload: Arc<Overload>,
+    divergences: Arc<DivergenceStore>,
 }
 
 impl Serialize for Image {
@@ -54,7 +56,7 @@ impl Serialize for Image {
         let has_access = self.first.feature_level >= FEATURE_LEVEL_OF_ACCESS;
         let has_planners = self.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS;
         let mut parts =
-            to.serialize_tuple(1 + 5 * usize::from(has_access) + 6 * usize::from(has_planners))?;
+            to.serialize_tuple(1 + 5 * usize::from(has_access) + 7 * usize::from(has_planners))?;
         parts.serialize_element(&self.first)?;
         if has_access {
             parts.serialize_element(&self.access)?;
@@ -70,6 +72,7 @@ impl Serialize for Image {
             parts.serialize_element(&self.operations.level3_part())?;
             parts.serialize_element(&self.overload)?;
             parts.serialize_element(&self.first.kv.level3_part())?;
+            parts.serialize_element(&self.divergences)?;
         }
         parts.end()
     }
@@ -98,6 +101,7 @@ impl<'de> Deserialize<'de> for Image {
                     shards: Arc::default(),
                     polls: PollMemories::default(),
                     overload: Arc::default(),
+                    divergences: Arc::default(),
                 };
                 if image.first.feature_level >= FEATURE_LEVEL_OF_ACCESS {
                     image.access = parts.next_element()?.ok_or_else(|| missing(1))?;
@@ -118,12 +122,13 @@ impl<'de> Deserialize<'de> for Image {
                     image.overload = parts.next_element()?.ok_or_else(|| missing(10))?;
                     let part = parts.next_element()?.ok_or_else(|| missing(11))?;
                     image.first.kv.load_level3_part(part);
+                    image.divergences = parts.next_element()?.ok_or_else(|| missing(12))?;
                 }
                 Ok(image)
             }
         }
 
-        from.deserialize_tuple(12, Parts)
+        from.deserialize_tuple(13, Parts)
     }
 }
 
@@ -186,6 +191,7 @@ impl From<State> for Image {
             shards: state.shards,
             polls,
             overload: state.overload,
+            divergences: state.divergences,
         }
     }
 }
@@ -203,6 +209,7 @@ impl TryFrom<Image> for State {
             shards,
             polls,
             overload,
+            divergences,
         } = image;
         let mut state = Self {
             applied_index: image.applied_index,
@@ -232,6 +239,7 @@ impl TryFrom<Image> for State {
             operations,
             shards,
             overload,
+            divergences,
         };
         state.groups.load_level3_part(polls);
         state.check_primary().map_err(ImageError)?;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::AccessStore;
 use crate::audit::RecordStore;
+use crate::divergences::DivergenceStore;
 use crate::groups::GroupStore;
 use crate::kv::commands::Alarms;
 use crate::kv::{AuthStore, KvStore};
@@ -44,6 +45,7 @@ pub struct State {
     pub(crate) operations: Arc<OperationStore>,
     pub(crate) shards: Arc<ShardStore>,
     pub(crate) overload: Arc<Overload>,
+    pub(crate) divergences: Arc<DivergenceStore>,
 }
 
 impl Default for State {
@@ -73,6 +75,7 @@ impl State {
             operations: Arc::default(),
             shards: Arc::default(),
             overload: Arc::default(),
+            divergences: Arc::default(),
         }
     }
 

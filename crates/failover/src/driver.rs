@@ -1,6 +1,6 @@
 //! What a driver is told, and what it reports. It carries out one order at a time.
 
-use quorate_types::{DataPosition, FencingToken, Time};
+use quorate_types::{DataPosition, FencingToken, ShardId, TailRange, Time};
 use serde::{Deserialize, Serialize};
 
 /// The state that a database is to be in. Orders are repeated, so each is idempotent. A driver that
@@ -30,6 +30,19 @@ pub enum Order {
         /// The fence's deadline.
         until: Time,
     },
+    /// Stay parked, and save these writes. That may take many orders.
+    Save(Tail),
+}
+
+/// The writes of a database that its leader's history lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tail {
+    /// The replica set.
+    pub shard: ShardId,
+    /// Their range.
+    pub range: TailRange,
+    /// The database's last position in each tenure, the oldest first.
+    pub tenures: Vec<DataPosition>,
 }
 
 /// The state that a database is in.
@@ -60,13 +73,19 @@ impl Role {
         matches!(self, Self::Following { is_linked, .. } if *is_linked)
     }
 
+    /// Whether it may get writes from anybody but this primary.
+    pub(crate) fn may_get_writes_besides(&self, primary: &str) -> bool {
+        matches!(self, Self::Primary | Self::Quiesced)
+            || matches!(self, Self::Following { address, .. } if address != primary)
+    }
+
     pub(crate) fn may_take_writes(&self) -> bool {
         !matches!(self, Self::Parked | Self::Following { .. })
     }
 }
 
 /// How far a database's data has got.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Log {
     /// The database keeps tokens itself.
     Position(DataPosition),
@@ -104,6 +123,8 @@ pub struct Observation {
     pub is_hidden: bool,
     /// Whether it keeps a fence's deadline without its agent.
     pub has_fence: bool,
+    /// After [`Order::Save`]: whether the tail is on disk, or was given up.
+    pub is_tail_saved: bool,
 }
 
 /// Why an order brought no observation, in words for people.

@@ -48,7 +48,7 @@ pub struct Settings {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Make this durable before anything else is done or answered.
-    Store(Stored),
+    Store(Box<Stored>),
     /// Give this to the driver, and its result to [`Manager::on_result`], however long it takes.
     Order(Order),
     /// Send this to the servers.
@@ -268,7 +268,13 @@ impl Manager {
         let ordered_at = self.database.order.as_ref().expect("it was ordered").1;
         (self.database.is_busy, self.database.checked_at) = (false, ordered_at);
         match result {
-            Ok(it) => {
+            Ok(mut it) => {
+                self.stored.resolve_alias(&mut it);
+                if let (Some((Order::Save(tail), _)), true) =
+                    (&self.database.order, it.is_tail_saved)
+                {
+                    self.stored.note_saved(tail.range);
+                }
                 self.database.outage = None;
                 self.database.seen = Some(Seen {
                     it,
@@ -296,7 +302,8 @@ impl Manager {
         self.ask_peers(now);
         if self.stored != self.durable {
             self.durable = self.stored.clone();
-            self.outputs.insert(0, Output::Store(self.stored.clone()));
+            self.outputs
+                .insert(0, Output::Store(Box::new(self.stored.clone())));
         }
         std::mem::take(&mut self.outputs)
     }
@@ -465,6 +472,10 @@ impl Manager {
                 lead.deadline = lead.deadline.max(*until);
             }
             (Order::Follow { .. }, _) => self.stored.end_fork(),
+            (Order::Save(_), _) => {
+                let seen = self.database.seen.as_ref().expect("its tail was found");
+                self.stored.begin_saving(&seen.it.log);
+            }
             _ => {}
         }
         self.database.order = Some((order.clone(), now));

@@ -103,6 +103,9 @@ pub struct View {
     pub peers: Vec<Status>,
     /// The primary's address, and until when that may be said.
     pub primary: Option<(String, Time)>,
+    /// The last position of each tenure in the primary's history, and W, once W members have joined
+    /// that primary.
+    pub final_history: Option<(Vec<DataPosition>, u32)>,
     /// How many members must answer a poll, if this agent knows the set.
     pub answers_needed: Option<usize>,
     /// How many members would, if the primary were lost.

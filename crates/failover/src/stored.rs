@@ -1,8 +1,10 @@
 //! What an agent keeps on disk, and how it turns a database's history into a position.
 
+mod tail;
+
 use std::collections::BTreeMap;
 
-use quorate_types::{DataId, DataPosition, FencingToken, NodeName, Revision, ShardId};
+use quorate_types::{DataId, DataPosition, FencingToken, NodeName, Revision, ShardId, TailRange};
 use serde::{Deserialize, Serialize};
 
 use crate::driver::{Log, Observation, Role};
@@ -27,6 +29,9 @@ struct Fork {
     token: FencingToken,
     start: u64,
     parent: Option<String>,
+    /// The position of the data that it began with, if that is known.
+    #[serde(default)]
+    base: Option<DataPosition>,
 }
 
 /// One copy of the data. Its vote ends with it.
@@ -38,6 +43,11 @@ struct Identity {
     origin: Option<String>,
     /// Set from the order to lead until the order to follow: new histories are of this tenure.
     fork: Option<Fork>,
+    #[serde(default)]
+    pin: Option<tail::Pin>,
+    /// The last tail that was saved.
+    #[serde(default)]
+    saved: Option<TailRange>,
 }
 
 /// An agent's memory of one database. Losing it costs the copy's vote, but no safety.
@@ -137,21 +147,31 @@ impl Stored {
             run: seen.run.clone(),
             origin,
             fork: None,
+            pin: None,
+            saved: None,
         });
     }
 
     /// Call it before the database is promoted, with its parked log.
     pub(crate) fn begin_tenure(&mut self, token: FencingToken, log: &Log) {
         self.led = token;
-        let (Log::History { id, offset, .. }, is_known) = (log, self.exact_position(log).is_some())
-        else {
-            return;
-        };
-        let fork = Fork {
+        let base = self.exact_position(log);
+        let mut fork = Fork {
             token,
-            start: offset.unwrap_or(0),
-            parent: is_known.then(|| id.clone()),
+            start: 0,
+            parent: None,
+            base,
         };
+        self.end_fork();
+        let Log::History { id, offset, .. } = log else {
+            let (history, serial) = (token.to_string(), 0);
+            return self.learn(&[Lineage {
+                history,
+                fork,
+                serial,
+            }]);
+        };
+        (fork.start, fork.parent) = (offset.unwrap_or(0), base.map(|_| id.clone()));
         self.copy.as_mut().expect("a log was observed").fork = Some(fork);
     }
 
@@ -159,6 +179,7 @@ impl Stored {
     pub(crate) fn end_fork(&mut self) {
         if let Some(copy) = &mut self.copy {
             copy.fork = None;
+            copy.pin.iter_mut().for_each(|it| it.is_open = false);
         }
     }
 
@@ -254,6 +275,7 @@ mod tests {
             priority: 0,
             is_hidden: false,
             has_fence: true,
+            is_tail_saved: false,
         }
     }
 

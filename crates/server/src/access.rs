@@ -122,6 +122,12 @@ pub const CALLS: &[(&str, Needs)] = &[
         "/quorate.v1.Quorate/AcceptLoss",
         Role(Action::ForcedTransfer),
     ),
+    ("/quorate.v1.Quorate/ListDivergences", Role(Action::View)),
+    ("/quorate.v1.Quorate/ReportTail", Role(Action::Contend)),
+    (
+        "/quorate.v1.Quorate/SteerDivergence",
+        Role(Action::Transfer),
+    ),
     ("/quorate.v1.Quorate/GetOverload", Role(Action::View)),
     ("/quorate.v1.Quorate/PinMode", Role(Action::Operate)),
     ("/quorate.v1.Quorate/LimitRate", Role(Action::ChangeAccess)),

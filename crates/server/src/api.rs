@@ -25,6 +25,7 @@ mod approvals;
 mod calls;
 mod convert;
 pub(crate) mod deltas;
+pub(crate) mod divergences;
 mod explain;
 mod handlers;
 mod members;
@@ -243,11 +244,7 @@ impl ApiState {
         let reply = outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
         // Wait briefly for this server to apply the change, so that the caller reads its own write.
         // The change stands even if this server lags.
-        let _ = tokio::time::timeout(
-            Duration::from_secs(1),
-            self.publisher.reached(index, Revision::ZERO),
-        )
-        .await;
+        self.calls.applied(index, Duration::from_secs(1)).await;
         Ok(reply)
     }
 

@@ -37,6 +37,8 @@ pub(crate) struct Metrics {
     pub(crate) shards_leaderless: Gauge,
     pub(crate) shards_under_replicated: Gauge,
     pub(crate) shards_stuck: Gauge,
+    pub(crate) divergences_open: Gauge,
+    pub(crate) divergences_unsaved: Gauge,
     pub(crate) operations_running: Gauge,
     pub(crate) operations_paused: Gauge,
     pub(crate) agents_missing: Gauge,
@@ -236,6 +238,14 @@ impl Metrics {
             operations_paused: gauge(
                 "quorate_operations_paused",
                 "Operations that wait for an operator.",
+            ),
+            divergences_open: gauge(
+                "quorate_divergences_open",
+                "Divergences that wait for a decision.",
+            ),
+            divergences_unsaved: gauge(
+                "quorate_divergences_unsaved",
+                "Divergences whose node cannot save them, and so does not resync.",
             ),
             agents_missing: gauge("quorate_agents_missing", "Known agents without a session."),
             nodes_unhealthy: gauge(

@@ -222,6 +222,9 @@ async fn metrics(State(web): State<Web>) -> Response {
     let is_degraded = overload.mode() == quorate_types::ClusterMode::Degraded;
     metrics.degraded.set(u8::from(is_degraded));
     metrics.mode_pinned.set(u8::from(overload.pin.is_some()));
+    let (open, unsaved) = crate::api::divergences::count(&version.state);
+    metrics.divergences_open.set(open);
+    metrics.divergences_unsaved.set(unsaved);
     metrics.operations_running.set(operations.running);
     metrics.operations_paused.set(operations.paused);
     metrics.agents_missing.set(operations.agents_missing);

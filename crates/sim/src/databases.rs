@@ -6,6 +6,7 @@
 mod agent;
 mod backbone;
 mod faults;
+mod merges;
 mod redis;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ use quorate_types::{NodeName, Time};
 
 use self::agent::Agent;
 use self::backbone::Backbone;
-use self::redis::Redis;
+use self::redis::{Mode, Redis};
 use crate::checkers::{Verdict, Violation};
 use crate::stores::Counts;
 
@@ -30,7 +31,12 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 8] = [
+pub const EXPECTED: [&str; 13] = [
+    "tails saved",
+    "writes merged",
+    "writes held",
+    "merges interrupted",
+    "writes found in the ledger",
     "writes confirmed",
     "writes without the servers",
     "promotions",
@@ -102,6 +108,7 @@ struct World {
     checked: u64,
     /// The last primary, until it loses data or another is elected.
     intact_primary: Option<usize>,
+    merges: merges::Merges,
     last_id: u64,
     counts: Counts,
     traces: bool,
@@ -135,6 +142,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         stall: None,
         checked: 0,
         intact_primary: None,
+        merges: merges::Merges::default(),
         last_id: 0,
         counts: Counts::new(),
         traces,
@@ -154,12 +162,18 @@ impl World {
             self.deliver_messages();
             for at in 0..HOSTS {
                 self.tick_redis(at);
+                let was_parked = self.hosts[at].redis.mode == Mode::Parked;
                 self.tick_agent(at);
+                if let (true, Mode::Replica { of, .. }) = (was_parked, self.hosts[at].redis.mode) {
+                    self.check_saved(at, of)?;
+                }
                 self.check_primaries()?;
             }
             self.write()?;
-            if self.now_ms > FAULTY_MS.end + 4 * TTL_MS && self.is_whole() {
-                return Ok(());
+            self.tick_merges();
+            if self.now_ms > FAULTY_MS.end + 4 * TTL_MS && self.is_whole() && self.merges_are_done()
+            {
+                return self.check_merges();
             }
         }
         // A second copy can lose its vote while the first is being repaired: docs/failover.md.

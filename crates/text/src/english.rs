@@ -1,6 +1,8 @@
 //! The sentences that people read. Reword them freely: they are never stored.
 
-use quorate_types::{AccessGrant, Action, NodeAdmission, NodeName, OperationOrder, TransferMode};
+use quorate_types::{
+    AccessGrant, Action, DivergenceOrder, NodeAdmission, NodeName, OperationOrder, TransferMode,
+};
 
 use crate::message::{Message as M, Quantity, StepEnd};
 
@@ -101,6 +103,23 @@ pub(crate) fn sentence(message: &M) -> String {
         M::LimitRate { user, per_second } => {
             format!("limit {user:?} to {per_second} requests a second")
         }
+        M::ReportTail { shard, node, range, state, counts } => format!(
+            "report the divergence of {node:?} in {shard:?}, from {} to {}, which token {} lacks: \
+             {state}, {counts}",
+            range.fork, range.end, range.successor
+        ),
+        M::SteerDivergence { id, shard, order } => {
+            let verb = match order {
+                DivergenceOrder::DryRun => "preview a merge of",
+                DivergenceOrder::Merge => "merge",
+                DivergenceOrder::Discard => "discard",
+                _ => "abandon",
+            };
+            format!("{verb} the held writes of divergence {id} in {shard:?}")
+        }
+        M::NoSuchDivergence => "this shard has no such divergence".into(),
+        M::DivergenceIs { state } => format!("its state is `{state}`"),
+        M::DivergenceIsBusy => "its node has not finished the last order".into(),
         M::NoRoomToLead => "no node of it could lead the new half: uncordon one, or raise its \
             `max_tenures`".into(),
         M::ReleaseName { node } => format!("release the name {node:?}"),
@@ -319,6 +338,8 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::StepArguments => "the arguments of a step",
         Quantity::Operations => "the operations under way",
         Quantity::RateLimits => "the users with a rate limit",
+        Quantity::TailTextSize => "the length of a tail's path or problem in bytes",
+        Quantity::OpenDivergences => "the number of open divergences",
         Quantity::Stages => "the number of stages",
         Quantity::TitleSize => "the length of the title in bytes",
         Quantity::StageNameSize => "the length of a stage's name in bytes",

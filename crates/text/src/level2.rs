@@ -102,6 +102,11 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::OverloadOver { .. }
         | M::PinMode { .. }
         | M::LimitRate { .. }
+        | M::ReportTail { .. }
+        | M::SteerDivergence { .. }
+        | M::NoSuchDivergence
+        | M::DivergenceIs { .. }
+        | M::DivergenceIsBusy
         | M::AcceptLoss { .. }
         | M::ReleaseName { .. } => String::new(),
         M::SingleSlot => "it has a single slot".into(),
@@ -304,6 +309,8 @@ fn quantity(quantity: Quantity) -> &'static str {
         // Level 2 never makes these.
         Quantity::Canaries
         | Quantity::RateLimits
+        | Quantity::TailTextSize
+        | Quantity::OpenDivergences
         | Quantity::Stages
         | Quantity::TitleSize
         | Quantity::StageNameSize

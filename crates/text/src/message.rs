@@ -3,9 +3,9 @@
 #![expect(missing_docs, reason = "`english` says what each variant means")]
 
 use quorate_types::{
-    AccessGrant, Action, ApprovalRule, ChangeNumber, ClusterMode, GroupName, NodeAdmission,
-    NodeName, OperationNumber, OperationOrder, Principal, ReplicaId, RequestId, SessionId,
-    SessionKey, TransferMode,
+    AccessGrant, Action, ApprovalRule, ChangeNumber, ClusterMode, DivergenceOrder, GroupName,
+    NodeAdmission, NodeName, OperationNumber, OperationOrder, Principal, ReplicaId, RequestId,
+    SessionId, SessionKey, TailRange, TailState, TransferMode, WriteCounts,
 };
 use serde::{Deserialize, Serialize};
 
@@ -407,6 +407,23 @@ pub enum Message {
         user: Principal,
         per_second: u32,
     },
+    ReportTail {
+        shard: GroupName,
+        node: NodeName,
+        range: Box<TailRange>,
+        state: TailState,
+        counts: Box<WriteCounts>,
+    },
+    SteerDivergence {
+        id: u64,
+        shard: GroupName,
+        order: DivergenceOrder,
+    },
+    NoSuchDivergence,
+    DivergenceIs {
+        state: TailState,
+    },
+    DivergenceIsBusy,
     NoRoomToLead,
 }
 
@@ -481,4 +498,6 @@ pub enum Quantity {
     Stages,
     TitleSize,
     StageNameSize,
+    TailTextSize,
+    OpenDivergences,
 }

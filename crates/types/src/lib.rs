@@ -4,6 +4,7 @@
 //! Deliberately absent: any protocol logic, any I/O.
 
 mod access;
+mod divergence;
 mod mode;
 mod name;
 mod number;
@@ -17,6 +18,9 @@ mod tenure;
 mod time;
 
 pub use access::{AccessGrant, AccessRole, Action, ApprovalRule};
+pub use divergence::{
+    Divergence, DivergenceOrder, TAIL_TEXT_BYTES_MAX, TailRange, TailReport, TailState, WriteCounts,
+};
 pub use mode::ClusterMode;
 pub use name::{GroupName, NAME_BYTES_MAX, NameError, NodeName, Principal};
 pub use number::{

@@ -21,6 +21,20 @@ pub struct DataPosition {
     pub offset: u64,
 }
 
+impl DataPosition {
+    /// Where two histories fork. Each lists the last position of its tenures.
+    #[must_use]
+    pub fn last_common(ours: &[Self], theirs: &[Self]) -> Option<Self> {
+        let shared = |own: &Self| {
+            theirs
+                .iter()
+                .find(|it| it.token == own.token)
+                .map(|it| *it.min(own))
+        };
+        ours.iter().filter_map(shared).max()
+    }
+}
+
 impl fmt::Display for DataPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.token {

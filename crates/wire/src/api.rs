@@ -2,6 +2,7 @@
 
 mod access;
 mod call;
+mod divergence;
 mod error;
 mod extensible;
 mod group;
@@ -38,6 +39,7 @@ pub use call::{
     Mutation, NodeList, PastTenure, Rebalance, RevokeSession, TransferGroup, TransferLeader,
     Transition, UpdateGroup,
 };
+pub use divergence::{DivergenceList, ListDivergences, ReportTail, SteerDivergence};
 pub use error::{ApiError, ApiErrorKind};
 pub use group::{ContenderView, GroupState, GroupView, NodeSpec, NodeView};
 pub use operation::{
@@ -357,6 +359,26 @@ pub trait Api: Send + Sync + 'static {
         Err(ApiError::invalid(
             "this server has no modes and rate limits",
         ))
+    }
+    /// The open divergences, and the latest closed ones.
+    async fn list_divergences(
+        &self,
+        _caller: Caller,
+        _request: ListDivergences,
+    ) -> Result<DivergenceList, ApiError> {
+        Err(ApiError::invalid("this server records no divergences"))
+    }
+    /// Records a tail, or what has become of it.
+    async fn report_tail(&self, _caller: Caller, _request: ReportTail) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server records no divergences"))
+    }
+    /// Gives a tail's node an order.
+    async fn steer_divergence(
+        &self,
+        _caller: Caller,
+        _request: SteerDivergence,
+    ) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server records no divergences"))
     }
     /// Starts an operation with pacing.
     async fn start_paced_operation(

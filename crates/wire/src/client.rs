@@ -15,17 +15,18 @@ use crate::ProofKeys;
 use crate::api::{
     AbortTransfer, AcceptLoss, AccessList, AdmitNode, AgentOrders, ApiError, ApiErrorKind,
     ApiStream, BlockedList, CancelOperation, ChangeAccess, ChangeList, ChangeMembers, Contract,
-    CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, Done, EndStep, ExcludeNode,
-    ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup, GetOverload,
-    GroupDetail, GroupPage, HostReplicas, HostShards, LimitRate, ListAccess, ListBlocked,
-    ListChanges, ListGroups, ListKeys, ListOperations, ListShards, MESSAGE_BYTES_MAX, Membership,
-    Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps,
-    OperationDetails, OperationList, OperationStarted, OverloadView, PageShards, PinMode,
-    ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage, RecordProof, ReleaseName,
-    ReportReplicas, ReportStep, RequestDone, RevokeSession, RouteUpdate, ServerStatus, SessionDown,
-    ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
-    SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup, TransferLeader,
-    UpdateGroup, Warning, WatchGroups, WatchItem, WatchRoutes,
+    CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, DivergenceList, Done, EndStep,
+    ExcludeNode, ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup,
+    GetOverload, GroupDetail, GroupPage, HostReplicas, HostShards, LimitRate, ListAccess,
+    ListBlocked, ListChanges, ListDivergences, ListGroups, ListKeys, ListOperations, ListShards,
+    MESSAGE_BYTES_MAX, Membership, Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp,
+    OfferAgent, OfferSteps, OperationDetails, OperationList, OperationStarted, OverloadView,
+    PageShards, PinMode, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage, RecordProof,
+    ReleaseName, ReportReplicas, ReportStep, ReportTail, RequestDone, RevokeSession, RouteUpdate,
+    ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation,
+    StartPacedOperation, SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards,
+    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem,
+    WatchRoutes,
 };
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
@@ -487,6 +488,18 @@ impl ApiClient {
     unary! {
         /// Sets or removes a user's rate limit.
         limit_rate(LimitRate) -> Done
+    }
+    unary! {
+        /// The open divergences, and the latest closed ones.
+        list_divergences(ListDivergences) -> DivergenceList
+    }
+    unary! {
+        /// Records a tail, or what has become of it.
+        report_tail(ReportTail) -> Done
+    }
+    unary! {
+        /// Gives a tail's node an order.
+        steer_divergence(SteerDivergence) -> Done
     }
     unary! {
         /// Starts an operation with pacing.

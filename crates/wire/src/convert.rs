@@ -3,6 +3,7 @@
 
 mod access;
 mod call;
+mod divergence;
 mod error;
 mod group;
 mod operation;

@@ -468,6 +468,27 @@ impl Quorate for Service {
         unary!(self, request, limit_rate)
     }
 
+    async fn list_divergences(
+        &self,
+        request: Request<proto::ListDivergencesRequest>,
+    ) -> Answer<proto::ListDivergencesReply> {
+        unary!(self, request, list_divergences)
+    }
+
+    async fn report_tail(
+        &self,
+        request: Request<proto::ReportTailRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, report_tail)
+    }
+
+    async fn steer_divergence(
+        &self,
+        request: Request<proto::SteerDivergenceRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, steer_divergence)
+    }
+
     async fn start_paced_operation(
         &self,
         request: Request<proto::StartPacedOperationRequest>,

@@ -34,7 +34,8 @@ impl Store {
         }
     }
 
-    /// Writes a key. Once this returns, a majority of the shard's replicas has it on disk.
+    /// Writes a key. Once this returns, a majority of the shard's replicas has it on disk, or in
+    /// the asynchronous mode the leader.
     ///
     /// # Errors
     /// If no node confirmed it in time. It may have been written.
@@ -60,11 +61,27 @@ impl Store {
         }
     }
 
-    async fn ask(&mut self, key: &str, question: Question) -> anyhow::Result<Answer> {
+    /// Adds to a counter. `note` tells a person what a held write was for.
+    ///
+    /// # Errors
+    /// If the leader does not confirm it. It may have been added, so it is not tried again.
+    pub async fn add(&mut self, key: &str, amount: i64, note: &str) -> anyhow::Result<()> {
+        let question = Question::Add {
+            key: key.to_owned(),
+            amount,
+            note: note.to_owned(),
+        };
+        match timeout(ANSWER, self.ask_leader(key, &question)).await?? {
+            Answer::Done => Ok(()),
+            answer => anyhow::bail!("add to {key}: {answer:?}"),
+        }
+    }
+
+    pub(crate) async fn ask(&mut self, key: &str, question: Question) -> anyhow::Result<Answer> {
         let until = Instant::now() + self.timeout;
         while Instant::now() < until {
             let asked = timeout(ANSWER, self.ask_leader(key, &question)).await;
-            if let Ok(Ok(answer @ (Answer::Done | Answer::Value(_)))) = asked {
+            if let Ok(Ok(answer @ (Answer::Done | Answer::Value(_) | Answer::Verdict(_)))) = asked {
                 return Ok(answer);
             }
             let _ = timeout(RETRY, self.router.changed()).await; // try again in any case

@@ -4,12 +4,16 @@
 //! `ReplicaHost` does the rest: it says when a majority has a write, answers polls, hands over,
 //! splits, merges and deletes.
 //!
+//! In the asynchronous mode a leader answers before others have a write. The SDK saves the writes
+//! that a failover leaves behind, and merges them by rules.
+//!
 //! Start with [`node`]. A real store would sync many writes at once, off the async threads.
 
 pub mod client;
 mod disk;
 pub mod journal;
 mod log;
+mod merge;
 pub mod node;
 mod replication;
 mod steps;

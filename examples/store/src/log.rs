@@ -1,11 +1,14 @@
 //! One copy of a shard: a log on disk with one JSON object a line, and the keys that follow from
 //! it.
 
+mod divergence;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use quorate_client::divergence::Outcome;
 use quorate_client::replica::{ReplicaLog, new_data_id};
 use quorate_client::{DataId, DataPosition, FencingToken, Revision, Slots, slot_of};
 use serde::{Deserialize, Serialize};
@@ -22,6 +25,16 @@ pub(crate) enum Change {
         key: String,
         /// As the log's format has it.
         value: String,
+        /// In the asynchronous mode, what the client asked for.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        command: Vec<String>,
+    },
+    /// The outcome of the diverged write at `origin`, and the value that it leaves.
+    Merged {
+        key: String,
+        value: Option<String>,
+        origin: DataPosition,
+        outcome: Outcome,
     },
     /// Converts all values to this format. One entry, so that no copy has half of it.
     Format(u32),
@@ -45,7 +58,12 @@ impl Entry {
     /// About its length as JSON.
     pub(crate) fn size_bytes(&self) -> usize {
         80 + match &self.change {
-            Change::Put { key, value } => key.len() + value.len(),
+            Change::Put { key, value, .. }
+            | Change::Merged {
+                key,
+                value: Some(value),
+                ..
+            } => key.len() + value.len(),
             _ => 0,
         }
     }
@@ -64,6 +82,10 @@ pub(crate) struct Log {
     /// The last entry up to which no value is missing.
     whole: DataPosition,
     keys: BTreeMap<String, String>,
+    /// Each key's last write, and its origin if a merge made it.
+    last_writes: BTreeMap<String, (DataPosition, Option<DataPosition>)>,
+    /// The outcomes of diverged writes. They move to another shard with their keys.
+    ledger: BTreeMap<(String, DataPosition), Outcome>,
     format: u32,
     /// Entries up to here are never dropped again, as far as this node has heard.
     pub(crate) acknowledged: DataPosition,
@@ -114,6 +136,8 @@ impl Log {
             needs: None,
             whole: DataPosition::default(),
             keys: BTreeMap::new(),
+            last_writes: BTreeMap::new(),
+            ledger: BTreeMap::new(),
             format: 1,
             acknowledged: DataPosition::default(),
         };
@@ -129,7 +153,23 @@ impl Log {
     fn apply(&mut self, entry: Entry) {
         match &entry.change {
             Change::Begin => {}
-            Change::Put { key, value } => drop(self.keys.insert(key.clone(), value.clone())),
+            Change::Put { key, value, .. } => {
+                self.keys.insert(key.clone(), value.clone());
+                self.last_writes.insert(key.clone(), (entry.at, None));
+            }
+            Change::Merged {
+                key,
+                value,
+                origin,
+                outcome,
+            } => {
+                self.ledger.insert((key.clone(), *origin), *outcome);
+                if let Some(value) = value {
+                    self.keys.insert(key.clone(), value.clone());
+                    self.last_writes
+                        .insert(key.clone(), (entry.at, Some(*origin)));
+                }
+            }
             Change::Format(format) => {
                 for value in self.keys.values_mut() {
                     *value = encode(decode(value, self.format), *format);
@@ -137,8 +177,9 @@ impl Log {
                 self.format = *format;
             }
             Change::Clear(slots) => {
-                let keys = &mut self.keys;
-                keys.retain(|key, _| !slots.contains(slot_of(key.as_bytes())));
+                let stays = |key: &String| !slots.contains(slot_of(key.as_bytes()));
+                self.keys.retain(|key, _| stays(key));
+                self.ledger.retain(|(key, _), _| stays(key));
             }
         }
         self.needs = self.needs.max(entry.needs);
@@ -177,9 +218,22 @@ impl Log {
         self.append(entries.collect())
     }
 
-    pub(crate) fn put(&mut self, key: &str, value: &str) -> io::Result<()> {
+    pub(crate) fn put(&mut self, key: &str, value: &str, command: Vec<String>) -> io::Result<()> {
         let (key, value) = (key.to_owned(), encode(value, self.format));
-        self.write(self.position().token, vec![Change::Put { key, value }])
+        self.write(
+            self.position().token,
+            vec![Change::Put {
+                key,
+                value,
+                command,
+            }],
+        )
+    }
+
+    /// A counter's value after an addition.
+    pub(crate) fn sum(&self, key: &str, amount: i64) -> Option<String> {
+        let before: i64 = self.get(key).map_or(Some(0), |it| it.parse().ok())?;
+        Some(before.checked_add(amount)?.to_string())
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<String> {
@@ -282,11 +336,22 @@ impl ReplicaLog for Log {
             .map(|(key, value)| Change::Put {
                 key: key.clone(),
                 value: encode(decode(value, from.format), format),
+                command: Vec::new(),
             });
+        let ledger = from
+            .ledger
+            .iter()
+            .filter(|((key, _), _)| slots.contains(slot_of(key.as_bytes())));
+        let ledger = ledger.map(|((key, origin), outcome)| Change::Merged {
+            key: key.clone(),
+            value: None,
+            origin: *origin,
+            outcome: *outcome,
+        });
         let changes = [Change::Clear(slots), Change::Format(format)];
         self.write(
             self.position().token,
-            changes.into_iter().chain(puts).collect(),
+            changes.into_iter().chain(puts).chain(ledger).collect(),
         )
     }
 
@@ -317,8 +382,8 @@ mod tests {
         let mut log = Log::open(&path).unwrap();
         let data = log.data_id();
         log.begin(FencingToken(7)).unwrap();
-        log.put("a", "1").unwrap();
-        log.put("a", "2").unwrap();
+        log.put("a", "1", vec![]).unwrap();
+        log.put("a", "2", vec![]).unwrap();
         log.store_confirmed(Revision(9)).unwrap();
         assert_eq!(log.after(at(7, 2)).unwrap().len(), 1);
         assert_eq!(log.after(at(8, 9)), Err(at(7, 3)));
@@ -330,7 +395,7 @@ mod tests {
             (at(7, 2), "1".into())
         );
         assert_eq!((log.data_id(), log.confirmed()), (data, Revision(9)));
-        log.put("b", "3").unwrap();
+        log.put("b", "3", vec![]).unwrap();
         assert_eq!(Log::open(&path).unwrap().entries.len(), 3);
         std::fs::remove_file(&path).unwrap();
         assert_ne!(Log::open(&path).unwrap().data_id(), data);
@@ -343,7 +408,7 @@ mod tests {
         let (mut leader, mut copy) = (open("0.log"), open("1.log"));
         leader.begin(FencingToken(7)).unwrap();
         for key in ["a", "b", "c", "a"] {
-            leader.put(key, "1").unwrap();
+            leader.put(key, "1", vec![]).unwrap();
         }
         leader.acknowledged = at(7, 5);
         leader.compact().unwrap();
@@ -362,7 +427,7 @@ mod tests {
         for token in [7, 9] {
             log.begin(FencingToken(token)).unwrap();
             for key in ["a", "a", "b", "a"] {
-                log.put(key, &format!("{token}:{}", log.position().offset))
+                log.put(key, &format!("{token}:{}", log.position().offset), vec![])
                     .unwrap();
             }
             log.convert(2).unwrap();

@@ -16,7 +16,9 @@ use tokio::sync::Notify;
 async fn main() -> anyhow::Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let Ok([name, zone, directory]) = <[String; 3]>::try_from(arguments) else {
-        anyhow::bail!("usage: [QUORATE_ENDPOINTS=URL,...] quorate-store NODE ZONE DIRECTORY");
+        anyhow::bail!(
+            "usage: [QUORATE_ENDPOINTS=URL,...] [STORE_RULES=FILE] quorate-store NODE ZONE DIRECTORY"
+        );
     };
     let endpoints = std::env::var("QUORATE_ENDPOINTS");
     let endpoints = endpoints.unwrap_or_else(|_| "http://127.0.0.1:2379".to_owned());
@@ -51,6 +53,7 @@ async fn main() -> anyhow::Result<()> {
         endpoints,
         ttl: Duration::from_secs(5),
         journal: None,
+        rules: std::env::var_os("STORE_RULES").map(Into::into),
     };
     run(options, stop).await
 }

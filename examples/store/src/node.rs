@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use quorate_client::divergence::{Tails, read_rules};
 use quorate_client::replica::{HostEvent, HostOptions, Replica, ReplicaHost};
 use quorate_client::{
     Client, ClientOptions, DataPosition, NodeName, NodeSpec, Revision, boot_time, slot_of,
@@ -17,11 +18,13 @@ use tokio::time::timeout;
 use crate::disk::Disk;
 use crate::journal::Accepted;
 use crate::log::Log;
+use crate::merge::Leaders;
 use crate::wire::{Answer, Line, Question};
 use crate::{replication, steps};
 
 /// How long a request waits for other disks.
 const TIMEOUT: Duration = Duration::from_secs(2);
+const TAIL_LIMIT_BYTES: u64 = 1 << 30;
 
 /// How to start a node.
 #[derive(Clone, Debug)]
@@ -38,6 +41,8 @@ pub struct NodeOptions {
     pub ttl: Duration,
     /// A file for its [journal](crate::journal), if it is to keep one.
     pub journal: Option<PathBuf>,
+    /// With a file of merge rules it runs in the asynchronous mode.
+    pub rules: Option<PathBuf>,
 }
 
 pub(crate) struct Node {
@@ -61,6 +66,13 @@ pub(crate) fn stop_on(error: &io::Error) -> ! {
 /// If its disk fails, or Quorate's servers refuse it.
 pub async fn run(options: NodeOptions, stop: Arc<Notify>) -> anyhow::Result<()> {
     let disk = Disk::open(&options.directory)?;
+    let rules = options.rules.clone();
+    rules.as_deref().map(read_rules).transpose()?;
+    let tails = Arc::new(Tails::open(
+        &options.directory.join("tails"),
+        options.name.clone(),
+        TAIL_LIMIT_BYTES,
+    )?);
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let mut spec = NodeSpec::new(options.name.clone());
     spec.labels.insert("zone".to_owned(), options.zone.clone());
@@ -78,9 +90,17 @@ pub async fn run(options: NodeOptions, stop: Arc<Notify>) -> anyhow::Result<()> 
     // These tasks wait for the disk and its locks, which must not delay the session's keep-alives.
     let disk_runtime = tokio::runtime::Runtime::new()?;
     disk_runtime.spawn(serve(Arc::clone(&node), listener));
+    let (saved, leaders) = (Arc::clone(&tails), Leaders(client.clone()));
+    disk_runtime.spawn(async move {
+        saved
+            .reconcile(&leaders.0, &leaders, rules.as_deref())
+            .await
+    });
     let (agent, tasks) = (Arc::clone(&node), disk_runtime.handle().clone());
     let on_event = move |event| match event {
-        HostEvent::Replica(replica) => drop(tasks.spawn(replication::follow(replica))),
+        HostEvent::Replica(replica) => {
+            drop(tasks.spawn(replication::follow(replica, Arc::clone(&tails))));
+        }
         HostEvent::Session(session) => {
             drop(tasks.spawn(steps::serve(Arc::clone(&agent), session)));
         }
@@ -124,13 +144,29 @@ impl Node {
     async fn answer(&self, question: Question) -> Option<Answer> {
         Some(match question {
             Question::Put { key, value } => {
-                let slot = slot_of(key.as_bytes());
+                self.write(&["put", &key, &value], |_| Some(value.clone()))
+                    .await?
+            }
+            Question::Add { key, amount, note } => {
+                self.write(&["add", &key, &amount.to_string(), &note], |log| {
+                    log.sum(&key, amount)
+                })
+                .await?
+            }
+            Question::History { shard } => {
+                let replica = self.host.replica(&shard)?;
+                let (history, at) = replica.serve_follower(Log::history)?;
+                once_acknowledged(&replica, at, Answer::History(history)).await
+            }
+            Question::Merge { step, scope } => {
+                let (slot, mut verdict) = (slot_of(&step.key.0), None);
                 let replica = self.host.replica_for(slot)?;
-                let before = boot_time().0;
-                let written = replica.write(slot, |log| log.put(&key, &value));
+                let written = replica.write(slot, |log| {
+                    log.merge(replica.key(), &step, &scope)
+                        .map(|it| verdict = Some(it))
+                });
                 let at = written.unwrap_or_else(|error| stop_on(&error))?;
-                self.note_write(&replica, slot, at, before);
-                once_acknowledged(&replica, at, Answer::Done).await
+                once_acknowledged(&replica, at, Answer::Verdict(verdict?)).await
             }
             Question::Get { key } => {
                 let slot = slot_of(key.as_bytes());
@@ -143,6 +179,36 @@ impl Node {
                 follower,
                 last,
             } => replication::serve(self.host.replica(&shard)?.as_ref(), &follower, last).await,
+        })
+    }
+
+    /// Stores the value that a client's command leads to. The command's second word is the key.
+    async fn write(
+        &self,
+        command: &[&str],
+        value: impl FnOnce(&Log) -> Option<String>,
+    ) -> Option<Answer> {
+        let (key, is_asynchronous) = (command[1], self.options.rules.is_some());
+        let slot = slot_of(key.as_bytes());
+        let replica = self.host.replica_for(slot)?;
+        let (before, mut answer) = (boot_time().0, Answer::Refused);
+        let written = replica.write(slot, |log| {
+            let Some(value) = value(log) else {
+                return Ok(());
+            };
+            answer = Answer::Done;
+            let kept = if is_asynchronous { command } else { &[] };
+            log.put(
+                key,
+                &value,
+                kept.iter().map(|it| (*it).to_owned()).collect(),
+            )
+        });
+        let at = written.unwrap_or_else(|error| stop_on(&error))?;
+        self.note_write(&replica, slot, at, before);
+        Some(match is_asynchronous {
+            true => answer,
+            false => once_acknowledged(&replica, at, answer).await,
         })
     }
 

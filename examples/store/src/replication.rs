@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_client::divergence::{TailRange, Tails};
 use quorate_client::replica::Replica;
 use quorate_client::{DataPosition, Member, ShardLeader};
 use tokio::net::TcpStream;
@@ -65,7 +66,7 @@ pub(crate) async fn serve(replica: &Replica<Log>, follower: &Member, last: DataP
 }
 
 /// Follows whoever leads, until the copy is closed.
-pub(crate) async fn follow(replica: Arc<Replica<Log>>) {
+pub(crate) async fn follow(replica: Arc<Replica<Log>>, tails: Arc<Tails>) {
     let mut changes = replica.changes();
     let mut last_leader = None;
     while !replica.is_closed() {
@@ -84,7 +85,7 @@ pub(crate) async fn follow(replica: Arc<Replica<Log>>) {
                 dropped.unwrap_or_else(|error| stop_on(&error));
             }
             // The leader is away, or does not know yet that it leads.
-            let _ = pull(&replica, leader).await;
+            let _ = pull(&replica, leader, &tails).await;
             sleep(RETRY).await;
         };
         tokio::select! {
@@ -94,29 +95,56 @@ pub(crate) async fn follow(replica: Arc<Replica<Log>>) {
     }
 }
 
-async fn pull(replica: &Replica<Log>, leader: &ShardLeader) -> io::Result<()> {
+async fn pull(replica: &Replica<Log>, leader: &ShardLeader, tails: &Tails) -> io::Result<()> {
     let address = leader.endpoints.first().ok_or(io::ErrorKind::NotFound)?;
     let mut line = Line::new(timeout(TIMEOUT, TcpStream::connect(address)).await??);
+    // After several failovers, finding the fork takes several questions.
+    let mut fork = None;
     loop {
+        let last = replica
+            .maintain(|log| fork.map_or(log.end(), |it| log.last_until(it)))
+            .unwrap_or_default();
         let question = Question::Pull {
             shard: replica.key().clone(),
             follower: replica.member(),
-            last: replica.maintain(|log| log.end()).unwrap_or_default(),
+            last,
         };
-        let followed = match timeout(TIMEOUT, line.ask(&question)).await?? {
-            Answer::Back { leader, last } => replica.follow(leader, |log| log.truncate(last)),
+        let (leader, entries, acknowledged) = match timeout(TIMEOUT, line.ask(&question)).await?? {
+            Answer::Back { last, .. } => {
+                fork = Some(last);
+                continue;
+            }
             Answer::Entries {
                 leader,
                 entries,
                 acknowledged,
-            } => replica.follow(leader, |log| {
-                log.acknowledged = log.acknowledged.max(acknowledged);
-                log.append(entries)
-            }),
+            } => (leader, entries, acknowledged),
             _ => return Ok(()),
         };
+        let mut is_saved = true;
+        let followed = replica.follow(leader, |log| {
+            if fork.take().is_none() {
+                log.acknowledged = log.acknowledged.max(acknowledged);
+                return log.append(entries);
+            }
+            let successor = entries
+                .iter()
+                .map(|it| it.at.token)
+                .find(|it| *it > last.token)
+                .unwrap_or(leader.token);
+            let range = TailRange {
+                fork: last,
+                end: log.end(),
+                successor,
+            };
+            is_saved = tails.save(replica.key(), range, log.tail(last));
+            if is_saved { log.truncate(last) } else { Ok(()) }
+        });
         if !followed.unwrap_or_else(|error| stop_on(&error)) {
             return Ok(());
+        }
+        if !is_saved {
+            sleep(TIMEOUT).await;
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use quorate_client::divergence::{Scope, Step, Verdict};
 use quorate_client::{DataPosition, Member, ShardKey};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,20 @@ pub(crate) enum Question {
     Get {
         key: String,
     },
+    Add {
+        key: String,
+        amount: i64,
+        #[serde(default)]
+        note: String,
+    },
+    /// A node with a tail asks which tenures have survived.
+    History {
+        shard: ShardKey,
+    },
+    Merge {
+        step: Step,
+        scope: Scope,
+    },
     /// A follower has everything up to `last` on its disk, and wants more.
     Pull {
         shard: ShardKey,
@@ -33,9 +48,13 @@ pub(crate) enum Question {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Answer {
-    /// The write is on enough disks.
+    /// The write is on enough disks, or in the asynchronous mode on the leader's.
     Done,
     Value(Option<String>),
+    /// The value is no integer, or the sum is too large.
+    Refused,
+    History(Vec<DataPosition>),
+    Verdict(Verdict),
     /// Another node leads, or nobody does.
     Elsewhere,
     /// The write may be lost, or not.
@@ -45,7 +64,7 @@ pub(crate) enum Answer {
         entries: Vec<Entry>,
         acknowledged: DataPosition,
     },
-    /// The follower has entries that were never acknowledged: drop those after `last`.
+    /// The follower has entries that were never acknowledged: ask again from `last`.
     Back {
         leader: DataPosition,
         last: DataPosition,

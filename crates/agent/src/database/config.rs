@@ -1,7 +1,9 @@
 //! The tables `databases` and `sentinel` of the agent's file.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_client::GroupName;
@@ -13,6 +15,7 @@ use crate::resp::{Login, TlsFiles, split_address};
 
 const DEFAULT_TTL: Duration = Duration::from_secs(2);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+const DEFAULT_TAIL_LIMIT_MIB: u32 = 4_096;
 const TIME_MIN: Duration = Duration::from_millis(500);
 const TIME_MAX: Duration = Duration::from_secs(600);
 
@@ -22,6 +25,8 @@ pub(crate) struct DatabaseConfig {
     ttl: Option<String>,
     pub(crate) redis: Option<RedisConfig>,
     pub(crate) exec: Option<ExecConfig>,
+    pub(crate) merge_rules: Option<PathBuf>,
+    tail_limit_mib: Option<u32>,
     /// For operations on this database.
     #[serde(default)]
     pub(crate) commands: BTreeMap<String, Recipe>,
@@ -34,6 +39,7 @@ pub(crate) struct RedisConfig {
     user: Option<String>,
     password: Option<String>,
     tls: Option<TlsFiles>,
+    merge_check: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -47,6 +53,8 @@ pub(crate) struct ExecConfig {
     pub(crate) follow: Vec<String>,
     pub(crate) demote: Vec<String>,
     pub(crate) fence: Option<Vec<String>>,
+    pub(crate) read_tail: Option<Vec<String>>,
+    pub(crate) merge: Option<Vec<String>>,
     timeout: Option<String>,
 }
 
@@ -99,6 +107,14 @@ impl DatabaseConfig {
         time_or(self.ttl.as_ref(), DEFAULT_TTL).expect("`check` has checked it")
     }
 
+    pub(crate) fn tail_limit_bytes(&self) -> u64 {
+        u64::from(self.tail_limit_mib.unwrap_or(DEFAULT_TAIL_LIMIT_MIB)) << 20
+    }
+
+    pub(crate) fn saves_tails(&self) -> bool {
+        self.tail_limit_bytes() > 0 && self.exec.as_ref().is_none_or(|it| it.read_tail.is_some())
+    }
+
     /// Returns the database's address.
     fn check(&self, name: &str) -> Result<&str, String> {
         let set = GroupName::new(name).map_err(|error| error.to_string())?;
@@ -106,6 +122,13 @@ impl DatabaseConfig {
             return Err("the name has a space, or is too long".into());
         }
         time_or(self.ttl.as_ref(), DEFAULT_TTL)?;
+        let rules = self
+            .merge_rules
+            .as_deref()
+            .map(quorate_client::divergence::read_rules)
+            .transpose();
+        let check = self.redis.as_ref().map(RedisConfig::read_check).transpose();
+        rules.and(check).map_err(|error| error.to_string())?;
         let address = match (&self.redis, &self.exec) {
             (Some(redis), None) => check_login(&redis.login()).map(|()| &redis.address)?,
             (None, Some(exec)) if exec.all().any(Vec::is_empty) => {
@@ -121,6 +144,18 @@ impl DatabaseConfig {
 }
 
 impl RedisConfig {
+    /// The service's own check of merged writes, in Lua.
+    pub(crate) fn read_check(&self) -> io::Result<Option<String>> {
+        let read = |path: &PathBuf| match std::fs::read_to_string(path) {
+            Ok(text) => Ok(text.trim_start_matches('\u{feff}').into()),
+            Err(error) => Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                format!("read `{}`: {error}", path.display()),
+            )),
+        };
+        self.merge_check.as_ref().map(read).transpose()
+    }
+
     pub(crate) fn login(&self) -> Login {
         Login {
             user: self.user.clone(),
@@ -140,7 +175,11 @@ impl ExecConfig {
             &self.follow,
             &self.demote,
         ];
-        needed.into_iter().chain(&self.fence)
+        needed
+            .into_iter()
+            .chain(&self.fence)
+            .chain(&self.read_tail)
+            .chain(&self.merge)
     }
 
     pub(crate) fn timeout(&self) -> Duration {

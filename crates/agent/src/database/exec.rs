@@ -1,5 +1,7 @@
 //! The driver for any database: commands in the agent's file (docs/failover.md#the-driver-exec).
 
+pub(super) mod tail;
+
 use std::time::Duration;
 
 use quorate_client::{DataPosition, FencingToken, NodeName, Time, boot_time};
@@ -117,7 +119,7 @@ impl Exec {
             }
             Order::Lead { until, .. } => self.fence(*until).await?,
             Order::Quiesce { .. } => self.demote().await?,
-            Order::Observe | Order::Park | Order::Follow { .. } => {}
+            Order::Observe | Order::Save(_) | Order::Park | Order::Follow { .. } => {}
         }
         Ok(())
     }
@@ -143,6 +145,7 @@ impl Exec {
             priority: 0,
             is_hidden: false,
             has_fence: self.config.fence.is_some(),
+            is_tail_saved: false,
         })
     }
 

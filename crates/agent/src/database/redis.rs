@@ -1,5 +1,10 @@
 //! The driver for Redis 7 and later, and Valkey.
 
+mod commands;
+pub(super) mod merge;
+mod stream;
+pub(super) mod tail;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
@@ -36,6 +41,11 @@ pub(super) struct Redis {
     pid: Option<u32>,
     /// The `run_id` of the last observation. Orders are not applied to a restarted server.
     run: String,
+}
+
+async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let tried = tokio::time::timeout(ORDER_TIMEOUT, work).await;
+    tried.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 /// Whether a Redis or Valkey process with this id runs here. `None` if `/proc` is unreadable.
@@ -283,6 +293,7 @@ impl Server {
             priority: priority.map_or(i32::MIN, |it| -it),
             is_hidden: self.setting("replica-announced") == Some("no"),
             has_fence: self.clocks.is_some(),
+            is_tail_saved: false,
         })
     }
 
@@ -324,7 +335,7 @@ impl Server {
     ) -> io::Result<bool> {
         clients.may_be_stale |= *role == Role::Primary;
         match (order, role) {
-            (Order::Observe, _) | (Order::Park, Role::Parked) => return Ok(false),
+            (Order::Observe | Order::Save(_), _) | (Order::Park, Role::Parked) => return Ok(false),
             (Order::Park, _) | (Order::Follow { .. }, Role::Primary) => {
                 self.park(role, clients).await?;
             }
@@ -380,9 +391,7 @@ impl Redis {
     }
 
     pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Observation, Outage> {
-        let tried = tokio::time::timeout(ORDER_TIMEOUT, self.try_order(order)).await;
-        let result = tried.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        result.map_err(|error| {
+        in_time(self.try_order(order)).await.map_err(|error| {
             let why = format!("Redis at {}: {error}", self.config.address);
             // A refusal proves nothing: a proxy or a firewall can refuse for a server that lives.
             match self.pid.and_then(is_running) {

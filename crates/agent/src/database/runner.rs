@@ -18,6 +18,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::config::DatabaseConfig;
+use super::divergence::Saver;
 use super::exec::Exec;
 use super::hosting::{Hosting, Input, read_group};
 use super::peers::{Asked, Peer};
@@ -79,18 +80,27 @@ pub(crate) struct Runner {
 async fn drive(
     config: DatabaseConfig,
     node: NodeName,
+    mut saver: Saver,
     mut orders: mpsc::UnboundedReceiver<Order>,
     results: mpsc::UnboundedSender<Result<Observation, Outage>>,
 ) {
-    let ttl = config.ttl();
+    let (ttl, mut run) = (config.ttl(), String::new());
     let mut redis = config.redis.map(Redis::new);
     let mut exec = config.exec.map(|it| Exec::new(it, node, ttl));
     while let Some(order) = orders.recv().await {
-        let result = match (&mut redis, &mut exec) {
+        saver.before(&order);
+        let mut result = match (&mut redis, &mut exec) {
             (Some(redis), _) => redis.carry_out(&order).await,
             (_, Some(exec)) => exec.carry_out(&order).await,
             (None, None) => unreachable!("the file was checked"),
         };
+        if let Ok(seen) = &mut result {
+            // The order is about the copy that was last observed.
+            let is_same = std::mem::replace(&mut run, seen.run.clone()) == seen.run;
+            if let (Order::Save(tail), true) = (&order, is_same) {
+                seen.is_tail_saved = saver.save(tail, seen).await;
+            }
+        }
         // The runner may have ended.
         let _ = results.send(result);
     }
@@ -161,7 +171,22 @@ impl Runner {
         let (group, groups) = mpsc::unbounded_channel();
         let (shard, group_changed) = (shard_of(&set).expect(CHECKED), Arc::default());
         let mut tasks = JoinSet::new();
-        tasks.spawn(drive(database.clone(), node.clone(), to_drive, result));
+        let tails = directory.join("tails").join(file_name(&own.node));
+        let saver = Saver::start(
+            client,
+            database,
+            &tails,
+            shard.clone(),
+            published.subscribe(),
+        );
+        let saver = saver.map_err(|it| AgentError::State(tails, it))?;
+        tasks.spawn(drive(
+            database.clone(),
+            node.clone(),
+            saver,
+            to_drive,
+            result,
+        ));
         tasks.spawn(read_group(
             client.clone(),
             shard.clone(),
@@ -438,7 +463,7 @@ impl Runner {
         }
         for output in self.manager.step(boot_time()) {
             match output {
-                Output::Store(stored) => self.store(stored).await?,
+                Output::Store(stored) => self.store(*stored).await?,
                 Output::Order(order) => drop(self.orders.send(order)),
                 Output::Report(report) => self.report(report),
                 Output::Release(token, at) => drop(self.leadership(token).map(|it| it.release(at))),

@@ -3,6 +3,7 @@
 mod events;
 mod lab;
 mod network;
+mod shop;
 mod soak;
 mod witness;
 
@@ -18,10 +19,11 @@ use crate::exit::{Code, Failure};
 use crate::output::{self, Table};
 use crate::signals::StopSignals;
 use events::Event;
-use lab::{Manager, Programs};
+use lab::{Lab, Manager, Programs};
 use witness::Findings;
 
 #[derive(Clone, Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("merges").conflicts_with_all(["events", "faults", "switches", "json"]))]
 pub(crate) struct RedisArgs {
     /// The events to run; all by default.
     #[arg(long, value_delimiter = ',', value_name = "EVENT")]
@@ -35,6 +37,15 @@ pub(crate) struct RedisArgs {
     /// Instead, run this many planned switches.
     #[arg(long, value_name = "N", conflicts_with = "events")]
     switches: Option<u32>,
+    /// Only show the shop that sells on both sides of a partition.
+    #[arg(long, group = "merges")]
+    shop: bool,
+    /// Instead, run this many partitions of the shop, with faults during the merges.
+    #[arg(long, value_name = "N", group = "merges")]
+    partitions: Option<u32>,
+    /// Instead, measure the merge of a tail with this many writes.
+    #[arg(long, value_name = "N", group = "merges", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    tail: Option<u32>,
     /// Chooses the faults; random by default.
     #[arg(long, value_name = "N", requires = "faults")]
     seed: Option<u64>,
@@ -103,17 +114,32 @@ impl RedisArgs {
         let mut signals = StopSignals::listen()?;
         // A signal drops the labs, which kills all processes.
         let outcome = tokio::select! {
-            outcome = self.play(&programs, directory.path()) => outcome,
+            outcome = self.play_all(&programs, directory.path()) => outcome,
             code = signals.next() => return Ok(code),
         };
-        outcome
-            .and_then(|runs| self.report(&runs))
-            .map_err(|error| {
-                let hint = format!("the processes' logs are in {}", directory.keep().display());
-                Failure::new(Code::Failed, format!("{error:#}"))
-                    .with_hint(hint)
-                    .into()
-            })
+        outcome.map_err(|error| {
+            let hint = format!("the processes' logs are in {}", directory.keep().display());
+            Failure::new(Code::Failed, format!("{error:#}"))
+                .with_hint(hint)
+                .into()
+        })
+    }
+
+    async fn play_all(&self, programs: &Programs, directory: &Path) -> anyhow::Result<u8> {
+        if !self.shop && self.partitions.or(self.tail).is_none() {
+            self.report(&self.play(programs, directory).await?)?;
+            if self.json || !self.events.is_empty() || self.faults.or(self.switches).is_some() {
+                return Ok(0);
+            }
+            output::line("")?;
+        }
+        let mut lab = Lab::start(programs, &directory.join("shop"), Manager::Quorate).await?;
+        output::line(match (self.partitions, self.tail) {
+            (Some(count), _) => shop::soak(&mut lab, count).await?,
+            (_, Some(writes)) => shop::measure(&mut lab, writes).await?,
+            _ => shop::show(&mut lab).await?,
+        })?;
+        Ok(0)
     }
 
     async fn play(&self, programs: &Programs, directory: &Path) -> anyhow::Result<Vec<Run>> {

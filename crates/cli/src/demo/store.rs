@@ -3,6 +3,7 @@
 
 mod check;
 mod link;
+mod shop;
 mod soak;
 mod stage;
 
@@ -46,6 +47,7 @@ impl StoreNodeArgs {
             endpoints: context.endpoints().to_vec(),
             ttl: Duration::from_secs(1),
             journal: Some(self.directory.with_extension("journal")),
+            rules: Some(self.directory.with_file_name(shop::RULES_FILE)).filter(|it| it.exists()),
         };
         let (stop, mut signals) = (Arc::new(Notify::new()), StopSignals::listen()?);
         let stopped = Arc::clone(&stop);
@@ -64,6 +66,9 @@ pub(super) struct StoreArgs {
     /// `20m`.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     soak: Option<Duration>,
+    /// Instead, sell on both sides of a partition in the asynchronous mode, and merge the writes.
+    #[arg(long, conflicts_with = "soak")]
+    shop: bool,
 }
 
 impl StoreArgs {
@@ -90,6 +95,9 @@ impl StoreArgs {
     }
 
     async fn play(&self, directory: &Path) -> anyhow::Result<()> {
+        if self.shop {
+            return shop::play(directory).await;
+        }
         let mut stage = Stage::start(directory, SHARDS, AWAY_MAX).await?;
         for (name, zone) in [("n1", "a"), ("n2", "b"), ("n3", "c"), ("n4", "a")] {
             stage.join(name, zone).await?;

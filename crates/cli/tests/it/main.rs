@@ -15,6 +15,7 @@ mod contend;
 mod demo;
 mod deposing;
 mod disk;
+mod divergence;
 mod draining;
 mod etcd;
 mod example;

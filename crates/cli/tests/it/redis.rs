@@ -331,7 +331,7 @@ fn failover_works_with_tls_and_acl_users_on_all_ports() {
         let more = format!(
             "port 0\ntls-port {port}\ntls-ca-cert-file {ca}\ntls-cert-file {cert}\ntls-key-file {key}\ntls-replication yes\n\
              user default off\nuser q on >secret ~* +@all\nmasteruser q\nmasterauth secret\n\
-             user agent on >secret +ping +info +config|get +replicaof +client|kill +client|pause +client|unpause +quorate.fence\n"
+             user agent on >secret +ping +info +config|get +replicaof +client|kill +client|pause +client|unpause +quorate.fence ~* +psync +replconf +select +pexpiretime\n"
         );
         set.configure_redis(n, &(module() + &more));
         let redis = format!(

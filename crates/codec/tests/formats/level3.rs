@@ -3,16 +3,16 @@
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
 use quorate_coord::{
-    AccessChange, Command, Envelope, NameCommand, OperationAction, OperationActionKind,
-    OperationCommand, Outcome, OverloadCommand, ReplicaStep, Reply, RequestKey, SetStep,
-    ShardAction, ShardCommand, State,
+    AccessChange, Command, DivergenceCommand, Envelope, NameCommand, OperationAction,
+    OperationActionKind, OperationCommand, Outcome, OverloadCommand, ReplicaStep, Reply,
+    RequestKey, SetStep, ShardAction, ShardCommand, State,
 };
 use quorate_types::{
-    ClusterMode, ClusterTime, ContenderSpec, DataId, DataPosition, FeatureLevel, FencingToken,
-    GroupName, MaintenanceWindow, NodeHealth, NodeName, OperationNumber, OperationOrder,
-    OperationPacing, PollAnswer, Principal, ReplicaId, ReplicaReport, RequestId, Revision,
-    SessionId, SessionKey, ShardId, ShardKey, ShardOrder, ShardSpec, StepOutcome, StepReport,
-    TenureId, TenureNumber,
+    ClusterMode, ClusterTime, ContenderSpec, DataId, DataPosition, DivergenceOrder, FeatureLevel,
+    FencingToken, GroupName, MaintenanceWindow, NodeHealth, NodeName, OperationNumber,
+    OperationOrder, OperationPacing, PollAnswer, Principal, ReplicaId, ReplicaReport, RequestId,
+    Revision, SessionId, SessionKey, ShardId, ShardKey, ShardOrder, ShardSpec, StepOutcome,
+    StepReport, TailRange, TailReport, TailState, TenureId, TenureNumber,
 };
 
 use crate::commands::envelope;
@@ -140,7 +140,40 @@ pub(crate) fn commands() -> Vec<Command> {
     ]
     .into_iter()
     .chain(operation_commands(session).map(Command::Operations))
+    .chain(divergence_commands().map(Command::Divergences))
     .collect()
+}
+
+fn divergence_commands() -> impl Iterator<Item = DivergenceCommand> {
+    let states = [
+        TailState::Unsaved,
+        TailState::Saved,
+        TailState::Snapshot,
+        TailState::Resolved,
+        TailState::Dropped,
+    ];
+    let reports = states.map(|state| {
+        let shard = ShardKey {
+            name: set(),
+            id: ShardId(3),
+        };
+        let mut tail = TailReport::new(shard, node().name, TailRange::default());
+        (tail.state, tail.range.end.offset, tail.counts.held) = (state, 90, 4);
+        (tail.preview, tail.problem) = (Some(tail.counts), Some("full".into()));
+        DivergenceCommand::Report(Box::new(tail))
+    });
+    let orders = [
+        DivergenceOrder::DryRun,
+        DivergenceOrder::Merge,
+        DivergenceOrder::Discard,
+        DivergenceOrder::Abandon,
+    ];
+    let orders = orders.map(|order| DivergenceCommand::Steer {
+        id: 1,
+        shard: set(),
+        order,
+    });
+    reports.into_iter().chain(orders)
 }
 
 fn operation_commands(session: SessionKey) -> [OperationCommand; 10] {

@@ -29,6 +29,7 @@ impl Command {
             Self::Operations(command) => command.needs(),
             Self::Names(command) => command.needs(),
             Self::Overload(command) => command.needs(),
+            Self::Divergences(command) => command.needs(),
             Self::OpenSession { .. } => Needs::Contend,
             Self::CloseSession { session }
             | Self::Contend { session, .. }

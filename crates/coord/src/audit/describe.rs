@@ -116,6 +116,9 @@ impl Command {
             Self::Overload(command) => command
                 .audit()
                 .map_or(Message::OtherChange, |(what, _)| what),
+            Self::Divergences(command) => command
+                .audit()
+                .map_or(Message::OtherChange, |(what, _)| what),
             Self::Names(command) => command
                 .audit()
                 .map_or(Message::OtherChange, |(what, _)| what),

@@ -76,6 +76,7 @@ impl State {
             Command::Operations(command) => command.effort(self),
             Command::Names(command) => command.effort(self),
             Command::Overload(command) => command.effort(self),
+            Command::Divergences(command) => command.effort(self),
             Command::OpenSession { .. }
             | Command::UpdateGroup { .. }
             | Command::DeleteGroup { .. }

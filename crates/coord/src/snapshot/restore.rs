@@ -66,6 +66,8 @@ impl State {
         // These are about the old cluster's servers and tenures.
         self.alarms = Alarms::new();
         self.members = Arc::default();
+        // Nodes report their open tails again, and old orders must not be repeated.
+        self.divergences = Arc::default();
         self.overload = Arc::new(self.overload.restored());
         self.record = Arc::new(self.record.of_new_cluster());
         self.operations = Arc::new(self.operations.restored(

@@ -341,6 +341,41 @@ fn a_forced_transfer_waits_and_a_handover_does_not() {
 }
 
 #[test]
+fn discarding_a_divergence_waits_and_merging_it_does_not() {
+    use quorate_types::{
+        DivergenceOrder, NodeName, ShardId, ShardKey, TailRange, TailReport, TailState,
+    };
+
+    use crate::DivergenceCommand;
+
+    let mut world = governed();
+    world.raise(3);
+    world
+        .change("ada", require(Action::ForcedTransfer, 1))
+        .unwrap();
+    let shard = ShardKey {
+        name: group("jobs/1"),
+        id: ShardId(1),
+    };
+    let mut tail = TailReport::new(shard, NodeName::new("n1").unwrap(), TailRange::default());
+    tail.state = TailState::Saved;
+    let report = Command::Divergences(DivergenceCommand::Report(Box::new(tail)));
+    assert!(world.by("otto", report.clone()).is_err());
+    world.by("ada", report).unwrap();
+    let steer = |order| {
+        Command::Divergences(DivergenceCommand::Steer {
+            id: 1,
+            shard: group("jobs/1"),
+            order,
+        })
+    };
+    world.by("otto", steer(DivergenceOrder::Merge)).unwrap();
+    waits(&world.by("otto", steer(DivergenceOrder::Discard)));
+    waits(&world.by("otto", steer(DivergenceOrder::Abandon)));
+    assert_eq!(world.stored().divergences().count(), 1);
+}
+
+#[test]
 fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss() {
     let mut world = governed();
     world.raise(3);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_types::{DataPosition, FencingToken, PollAnswer, ReplicaReport, TenureId, Time};
 
 use super::{Manager, Output, Peer, Settings};
-use crate::driver::{Order, Role};
+use crate::driver::{Order, Role, Tail};
 use crate::status::{Promise, Question, Serving, Status};
 
 /// How long a copy of an unknown history waits for a peer to explain it, before it gives up its
@@ -96,6 +96,19 @@ impl Manager {
         newest.filter(|(_, it)| it.token >= self.stored.fence)
     }
 
+    /// The writes that the database would lose by following the leader.
+    pub(super) fn unsaved_tail(&self, now: Time) -> Option<Tail> {
+        let (seen, (leader, serving)) = (&self.database.seen.as_ref()?.it, self.leader(now)?);
+        match &seen.role {
+            // It has resynced, even if its position does not show that yet.
+            Role::Following {
+                address,
+                is_linked: true,
+            } if Some(address) == leader.status.address.as_ref() => None,
+            _ => self.stored.unsaved_tail(&seen.log, serving.token),
+        }
+    }
+
     pub(super) fn follower_order(&self, now: Time) -> Order {
         let Some(seen) = &self.database.seen else {
             return Order::Observe;
@@ -114,6 +127,12 @@ impl Manager {
                 false => Order::Observe,
             };
         };
+        if let Some(tail) = self.unsaved_tail(now) {
+            return match seen.it.role {
+                Role::Parked => Order::Save(tail),
+                _ => Order::Park,
+            };
+        }
         let has_joined = self.position(now).map(|it| it.token) == Some(serving.token);
         // A server that has restarted is parked by its module, not by an operator.
         let may_be_by_hand = match seen.it.role {
@@ -127,6 +146,8 @@ impl Manager {
         match leader.status.address.clone() {
             _ if !is_admitted => Order::Park,
             _ if self.wishes.is_paused && has_joined && may_be_by_hand => Order::Observe,
+            // Its last position is known only once it no longer gets the old tenure's writes.
+            Some(address) if seen.it.role.may_get_writes_besides(&address) => Order::Park,
             Some(address) => Order::Follow {
                 token: serving.token,
                 address,

@@ -1,6 +1,6 @@
 //! What a manager shows to peers, clients and operators.
 
-use quorate_types::{NodeName, Time};
+use quorate_types::{DataPosition, NodeName, Time};
 
 use super::{Manager, Peer};
 use crate::driver::{Log, Outage, Role};
@@ -65,6 +65,7 @@ impl Manager {
         let problem = match self.reason_to_abstain(seen) {
             Some(reason) if !self.stored.is_managed => reason,
             _ if self.hosting.assignment.is_none() => "the servers have given it no replica",
+            _ if self.unsaved_tail(now).is_some() => "its diverged writes are not saved yet",
             _ if !self.is_member() => "it is not a member of the replica set",
             _ if self.is_behind(now) => NOT_IN_SYNC,
             _ => return None,
@@ -95,6 +96,21 @@ impl Manager {
         Some((address.clone(), seen.at + self.settings.ttl))
     }
 
+    /// Until W members have joined the primary, a poll can still elect a copy with another history.
+    fn final_history(&self, peers: &[Status], own: &Status) -> Option<(Vec<DataPosition>, u32)> {
+        let (set, all) = (&self.hosting.assignment.as_ref()?.set, || {
+            peers.iter().chain([own])
+        });
+        let end = all()
+            .filter(|it| it.serving.is_some())
+            .filter_map(|it| it.position)
+            .max()?;
+        let has_joined =
+            |it: &&Status| it.has_vote(set) && it.position.is_some_and(|at| at.token == end.token);
+        let is_final = all().filter(has_joined).count() > set.acks as usize;
+        is_final.then(|| (self.stored.history(end), set.acks))
+    }
+
     /// The replica set as this agent sees it.
     #[must_use]
     pub fn view(&self, now: Time) -> View {
@@ -114,6 +130,7 @@ impl Manager {
                 && !status.is_cut_off
         };
         View {
+            final_history: self.final_history(&peers, &own),
             checked_at: self.database.checked_at,
             answers_available: peers.iter().chain([&own]).filter(can_answer).count(),
             answers_needed: set.map(|it| it.answers_needed()),

@@ -1,6 +1,6 @@
 //! The calls of `quorate.v1`. Those that need more than a few lines are in the file of their topic.
 
-use quorate_coord::OverloadCommand;
+use quorate_coord::{DivergenceCommand, OverloadCommand};
 
 use super::*;
 
@@ -624,6 +624,33 @@ impl Api for ServerApi {
     async fn limit_rate(&self, caller: Caller, request: api::LimitRate) -> Result<Done, ApiError> {
         let (user, per_second) = (request.user, request.per_second);
         let command = Command::Overload(OverloadCommand::LimitRate { user, per_second });
+        self.state.done(&caller, request.mutation, command).await
+    }
+
+    async fn list_divergences(
+        &self,
+        caller: Caller,
+        request: api::ListDivergences,
+    ) -> Result<api::DivergenceList, ApiError> {
+        self.state.list_divergences(&caller, request).await
+    }
+
+    async fn report_tail(
+        &self,
+        caller: Caller,
+        request: api::ReportTail,
+    ) -> Result<Done, ApiError> {
+        let command = Command::Divergences(DivergenceCommand::Report(Box::new(request.tail)));
+        self.state.done(&caller, request.mutation, command).await
+    }
+
+    async fn steer_divergence(
+        &self,
+        caller: Caller,
+        request: api::SteerDivergence,
+    ) -> Result<Done, ApiError> {
+        let (id, shard, order) = (request.id, request.shard, request.order);
+        let command = Command::Divergences(DivergenceCommand::Steer { id, shard, order });
         self.state.done(&caller, request.mutation, command).await
     }
 

@@ -57,7 +57,9 @@ pub(super) fn of_rejection(rejection: &Rejection) -> ApiError {
         Rejection::UnknownOperation { .. } => ApiErrorKind::UnknownOperation,
         Rejection::CannotSteer { .. } => ApiErrorKind::Invalid,
         Rejection::StaleStep { .. } => ApiErrorKind::StaleStep,
-        Rejection::CannotChangeShard { .. } => ApiErrorKind::WrongPhase,
+        Rejection::CannotChangeShard { .. } | Rejection::CannotSteerDivergence { .. } => {
+            ApiErrorKind::WrongPhase
+        }
         // The native API has no commands for the key space; the etcd API converts these itself.
         Rejection::Kv(_) => ApiErrorKind::Internal,
     };

@@ -28,6 +28,7 @@ pub(super) fn of(status: &Status, version: &Version, overload: Option<String>) -
         }));
         warnings.extend(of_mode(version.state.overload()));
         warnings.extend(of_shards(version.shard_health()));
+        warnings.extend(of_divergences(super::divergences::count(&version.state)));
         warnings.extend(of_operations(OperationHealth::of(&version.state)));
     }
     warnings
@@ -63,6 +64,25 @@ fn of_shards(health: ShardHealth) -> impl Iterator<Item = Warning> {
         Warning::new(
             code,
             format!("{count} {shards} {what}; see `quorate shards list`"),
+        )
+    })
+}
+
+fn of_divergences((open, unsaved): (u32, u32)) -> impl Iterator<Item = Warning> {
+    let counts = [
+        ("divergences_open", open, "open"),
+        (
+            "divergences_unsaved",
+            unsaved,
+            "not saved, which keeps a replica out",
+        ),
+    ];
+    let counts = counts.into_iter().filter(|(_, count, _)| *count > 0);
+    counts.map(|(code, count, what)| {
+        let are = if count == 1 { " is" } else { "s are" };
+        Warning::new(
+            code,
+            format!("{count} divergence{are} {what}; see `quorate divergence list`"),
         )
     })
 }

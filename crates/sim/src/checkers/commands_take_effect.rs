@@ -252,6 +252,7 @@ impl Step<'_> {
             | Command::ReportStep { .. }
             | Command::Operations(_)
             | Command::Overload(_)
+            | Command::Divergences(_)
             | Command::Names(_) => None,
             Command::CreateShards { set, count, .. } => {
                 let shards = after.shards().filter(|(_, shard)| shard.set == *set);
@@ -539,6 +540,7 @@ fn is_so(state: &State, rejection: &Rejection) -> bool {
         | Rejection::OwnChange { .. }
         | Rejection::NameOwned { .. }
         | Rejection::CannotSteer { .. }
+        | Rejection::CannotSteerDivergence { .. }
         | Rejection::StaleStep { .. }
         | Rejection::CannotChangeShard { .. } => true,
         Rejection::UnknownOperation { operation } => {

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use quorate_coord::{Command, NodeSpec, Reply, ShardCommand};
-use quorate_failover::{Manager, Order, Outage, Output, Settings};
+use quorate_failover::{Manager, Order, Outage, Output, Settings, View};
 use quorate_types::{
     ContractVersion, DirectiveKind, FencingToken, ReplicaDirective, Report, SessionKey, TenureId,
     Time,
@@ -77,6 +77,16 @@ impl World {
                     .as_ref()
                     .is_some_and(|it| it.run == host.redis.run)
         })
+    }
+
+    /// A running agent's life, and what it sees.
+    pub(super) fn agent_view(&self, at: usize) -> Option<(u64, View)> {
+        let host = &self.hosts[at];
+        let agent = host
+            .agent
+            .as_ref()
+            .filter(|it| it.frozen_until_ms <= self.now_ms)?;
+        Some((agent.life, agent.manager.view(host.time(self.now_ms))))
     }
 
     fn agent(&mut self, at: usize) -> &mut Agent {
@@ -197,7 +207,7 @@ impl World {
     fn carry_out_output(&mut self, at: usize, now: Time, output: Output) {
         let (arrival_ms, life) = (self.arrival_ms(), self.agent(at).life);
         let (token, report) = match output {
-            Output::Store(stored) => return self.hosts[at].stored = stored,
+            Output::Store(stored) => return self.hosts[at].stored = *stored,
             Output::Order(order) => return self.agent(at).order = Some((arrival_ms, order)),
             Output::Ask(question) => {
                 for to in (0..HOSTS).filter(|it| *it != at) {

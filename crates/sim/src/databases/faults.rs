@@ -203,6 +203,7 @@ impl World {
     /// loses its own file.
     fn lose_data(&mut self, at: usize, until_ms: u64) {
         self.count("databases that lose data");
+        self.merges.has_damage = true;
         self.intact_primary.take_if(|it| *it == at);
         let (old, kind) = (self.hosts[at].redis.clone(), self.random.u8(..4));
         // A file with this history is no older than the history.

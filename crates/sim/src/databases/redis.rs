@@ -193,8 +193,10 @@ impl World {
             }
             _ => {}
         }
+        let is_tail_saved = matches!(order, Order::Save(tail) if self.save_tail(at, tail));
         let redis = &self.hosts[at].redis;
         Observation {
+            is_tail_saved,
             run: redis.run.to_string(),
             address: at.to_string(),
             role: match redis.mode {

@@ -1079,6 +1079,128 @@ impl ReplicaRole {
         }
     }
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WriteCounts {
+    #[prost(uint64, tag = "1")]
+    pub merged: u64,
+    #[prost(uint64, tag = "2")]
+    pub superseded: u64,
+    #[prost(uint64, tag = "3")]
+    pub discarded: u64,
+    #[prost(uint64, tag = "4")]
+    pub held: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TailReport {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<ShardKey>,
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "3")]
+    pub fork: ::core::option::Option<DataPosition>,
+    #[prost(message, optional, tag = "4")]
+    pub end: ::core::option::Option<DataPosition>,
+    #[prost(uint64, tag = "5")]
+    pub successor: u64,
+    #[prost(enumeration = "TailState", tag = "6")]
+    pub state: i32,
+    #[prost(string, tag = "7")]
+    pub path: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "8")]
+    pub counts: ::core::option::Option<WriteCounts>,
+    #[prost(message, optional, tag = "9")]
+    pub preview: ::core::option::Option<WriteCounts>,
+    #[prost(string, optional, tag = "10")]
+    pub problem: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "11")]
+    pub answered: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Divergence {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(uint64, tag = "2")]
+    pub found_at_ms: u64,
+    #[prost(message, optional, tag = "3")]
+    pub tail: ::core::option::Option<TailReport>,
+    #[prost(enumeration = "DivergenceOrder", tag = "4")]
+    pub order: i32,
+    #[prost(uint64, tag = "5")]
+    pub order_revision: u64,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum TailState {
+    Unspecified = 0,
+    Unsaved = 1,
+    Saved = 2,
+    Snapshot = 3,
+    Resolved = 4,
+    Dropped = 5,
+}
+impl TailState {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "TAIL_STATE_UNSPECIFIED",
+            Self::Unsaved => "TAIL_STATE_UNSAVED",
+            Self::Saved => "TAIL_STATE_SAVED",
+            Self::Snapshot => "TAIL_STATE_SNAPSHOT",
+            Self::Resolved => "TAIL_STATE_RESOLVED",
+            Self::Dropped => "TAIL_STATE_DROPPED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "TAIL_STATE_UNSPECIFIED" => Some(Self::Unspecified),
+            "TAIL_STATE_UNSAVED" => Some(Self::Unsaved),
+            "TAIL_STATE_SAVED" => Some(Self::Saved),
+            "TAIL_STATE_SNAPSHOT" => Some(Self::Snapshot),
+            "TAIL_STATE_RESOLVED" => Some(Self::Resolved),
+            "TAIL_STATE_DROPPED" => Some(Self::Dropped),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum DivergenceOrder {
+    Unspecified = 0,
+    DryRun = 1,
+    Merge = 2,
+    Discard = 3,
+    Abandon = 4,
+}
+impl DivergenceOrder {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "DIVERGENCE_ORDER_UNSPECIFIED",
+            Self::DryRun => "DIVERGENCE_ORDER_DRY_RUN",
+            Self::Merge => "DIVERGENCE_ORDER_MERGE",
+            Self::Discard => "DIVERGENCE_ORDER_DISCARD",
+            Self::Abandon => "DIVERGENCE_ORDER_ABANDON",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "DIVERGENCE_ORDER_UNSPECIFIED" => Some(Self::Unspecified),
+            "DIVERGENCE_ORDER_DRY_RUN" => Some(Self::DryRun),
+            "DIVERGENCE_ORDER_MERGE" => Some(Self::Merge),
+            "DIVERGENCE_ORDER_DISCARD" => Some(Self::Discard),
+            "DIVERGENCE_ORDER_ABANDON" => Some(Self::Abandon),
+            _ => None,
+        }
+    }
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NodeUp {
     #[prost(oneof = "node_up::Message", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
@@ -2755,6 +2877,36 @@ pub struct LimitRateRequest {
     #[prost(uint32, tag = "3")]
     pub per_second: u32,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListDivergencesRequest {
+    #[prost(message, optional, tag = "1")]
+    pub freshness: ::core::option::Option<Freshness>,
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListDivergencesReply {
+    #[prost(message, repeated, tag = "1")]
+    pub divergences: ::prost::alloc::vec::Vec<Divergence>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReportTailRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(message, optional, tag = "2")]
+    pub tail: ::core::option::Option<TailReport>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SteerDivergenceRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(uint64, tag = "2")]
+    pub id: u64,
+    #[prost(string, tag = "3")]
+    pub shard: ::prost::alloc::string::String,
+    #[prost(enumeration = "DivergenceOrder", tag = "4")]
+    pub order: i32,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StartPacedOperationRequest {
     #[prost(message, optional, tag = "1")]
@@ -4115,6 +4267,75 @@ pub mod quorate_client {
                 .insert(GrpcMethod::new("quorate.v1.Quorate", "LimitRate"));
             self.inner.unary(req, path, codec).await
         }
+        /// The open divergences and the latest closed ones, of the shards that the caller may view.
+        pub async fn list_divergences(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListDivergencesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListDivergencesReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ListDivergences",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ListDivergences"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Records a tail, or what has become of it.
+        pub async fn report_tail(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReportTailRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ReportTail",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ReportTail"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Gives a tail's node an order.
+        pub async fn steer_divergence(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SteerDivergenceRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/SteerDivergence",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "SteerDivergence"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Starts an operation with pacing.
         pub async fn start_paced_operation(
             &mut self,
@@ -4624,6 +4845,24 @@ pub mod quorate_server {
         async fn limit_rate(
             &self,
             request: tonic::Request<super::LimitRateRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// The open divergences and the latest closed ones, of the shards that the caller may view.
+        async fn list_divergences(
+            &self,
+            request: tonic::Request<super::ListDivergencesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListDivergencesReply>,
+            tonic::Status,
+        >;
+        /// Records a tail, or what has become of it.
+        async fn report_tail(
+            &self,
+            request: tonic::Request<super::ReportTailRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// Gives a tail's node an order.
+        async fn steer_divergence(
+            &self,
+            request: tonic::Request<super::SteerDivergenceRequest>,
         ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
         /// Starts an operation with pacing.
         async fn start_paced_operation(
@@ -6919,6 +7158,141 @@ pub mod quorate_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = LimitRateSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ListDivergences" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListDivergencesSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ListDivergencesRequest>
+                    for ListDivergencesSvc<T> {
+                        type Response = super::ListDivergencesReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListDivergencesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::list_divergences(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListDivergencesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ReportTail" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReportTailSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ReportTailRequest>
+                    for ReportTailSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReportTailRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::report_tail(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReportTailSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/SteerDivergence" => {
+                    #[allow(non_camel_case_types)]
+                    struct SteerDivergenceSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::SteerDivergenceRequest>
+                    for SteerDivergenceSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SteerDivergenceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::steer_divergence(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SteerDivergenceSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

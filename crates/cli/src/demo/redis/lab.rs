@@ -81,6 +81,7 @@ pub(super) struct Lab {
     children: BTreeMap<(usize, Part), Child>,
     /// The servers, and the endpoints at which agents reach them.
     backbone: Option<(Cluster, String)>,
+    client: Option<Client>,
 }
 
 impl Lab {
@@ -98,6 +99,7 @@ impl Lab {
             redis: programs.redis.clone(),
             children: BTreeMap::new(),
             backbone: None,
+            client: None,
         };
         for (at, ports) in free_ports_in(&PORTS, 2 * NODES)?.chunks(2).enumerate() {
             let mut expose = async |direct| {
@@ -140,7 +142,20 @@ impl Lab {
             1,
         )?;
         client.create_shards(&GroupName::new(SET)?, 1, spec).await?;
+        self.client = Some(client);
         Ok(())
+    }
+
+    pub(super) fn client(&self) -> &Client {
+        self.client.as_ref().expect("it runs under Quorate")
+    }
+
+    /// The most memory that a node's Sentinel or agent has had.
+    pub(super) fn manager_peak_kib(&self, at: usize) -> u64 {
+        let pid = self.children[&(at, Part::Manager)].id();
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+        let peak = info_field(&status, "VmHWM").and_then(|it| it.split_whitespace().next());
+        peak.and_then(|it| it.parse().ok()).unwrap_or(0)
     }
 
     fn home(&self, at: usize) -> PathBuf {
@@ -150,7 +165,7 @@ impl Lab {
     fn write_files(&self, at: usize, module: &Path) -> anyhow::Result<()> {
         let (Node { redis, sentinel }, first) = (self.nodes[at], self.nodes[0].redis.public);
         let mut server = format!(
-            "bind 127.0.0.1\nport {}\nreplica-announce-port {}\nsave \"\"\nrepl-diskless-sync-delay 0\n",
+            "bind 127.0.0.1\nport {}\nreplica-announce-port {}\nsave \"\"\nrepl-diskless-sync-delay 0\nrepl-backlog-size 64mb\n",
             redis.direct, redis.public
         );
         match self.manager {
@@ -166,7 +181,7 @@ impl Lab {
             Manager::Quorate => format!(
                 "node = 'n{at}'\nstate_dir = '.'\n\
                  sentinel = {{ listen = '127.0.0.1:{direct}', announce = '127.0.0.1:{public}' }}\n\
-                 databases.{SET} = {{ ttl = '{TTL_MS}ms', redis.address = '127.0.0.1:{}' }}\n",
+                 databases.{SET} = {{ ttl = '{TTL_MS}ms', merge_rules = 'rules.toml', redis.address = '127.0.0.1:{}' }}\n",
                 redis.direct
             ),
             // The default of three minutes would keep a split vote from being repeated.
@@ -176,6 +191,7 @@ impl Lab {
             ),
         };
         fs::create_dir_all(self.home(at))?;
+        fs::write(self.home(at).join("rules.toml"), super::shop::RULES)?;
         fs::write(self.home(at).join("redis.conf"), server)?;
         Ok(fs::write(self.home(at).join("manager.conf"), manager)?)
     }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
@@ -30,11 +31,31 @@ pub(super) struct Network {
     relays: JoinSet<()>,
 }
 
+/// The kernel's table of sockets, and when it was read. Reading it for each connection would hold
+/// up all links for seconds on a busy machine.
+static SOCKETS: Mutex<Option<(Instant, Arc<str>)>> = Mutex::new(None);
+
+fn sockets_since(since: Instant) -> Arc<str> {
+    let mut known = SOCKETS.lock().expect("nothing panics under it");
+    known.take_if(|(at, _)| *at < since);
+    let read = || {
+        (
+            Instant::now(),
+            std::fs::read_to_string("/proc/net/tcp")
+                .unwrap_or_default()
+                .into(),
+        )
+    };
+    Arc::clone(&known.get_or_insert_with(read).1)
+}
+
 impl Links {
     /// The host of the process that has connected from one port to another.
-    fn owner(&self, from: u16, to: u16) -> Option<Host> {
+    fn owner(&self, from: u16, to: u16, since: Instant) -> Option<Host> {
         let ends = format!(":{from:04X} 0100007F:{to:04X} ");
-        let table = std::fs::read_to_string("/proc/net/tcp").ok()?;
+        // The table can skip a line while other sockets close.
+        let table = Some(sockets_since(since)).filter(|it| it.contains(&ends));
+        let table = table.unwrap_or_else(|| sockets_since(Instant::now()));
         let inode = table
             .lines()
             .find(|it| it.contains(&ends))?
@@ -55,6 +76,7 @@ impl Links {
 struct Link {
     links: Arc<Links>,
     ports: (u16, u16),
+    since: Instant,
     /// Looked up at the first cut, since that is slow.
     from: OnceCell<Host>,
     to: Host,
@@ -68,8 +90,9 @@ impl Link {
             return;
         }
         let (links, (from, to)) = (Arc::clone(&self.links), self.ports);
+        let since = self.since;
         let find = async || {
-            tokio::task::spawn_blocking(move || links.owner(from, to))
+            tokio::task::spawn_blocking(move || links.owner(from, to, since))
                 .await
                 .ok()
                 .flatten()
@@ -130,6 +153,7 @@ impl Network {
                 let link = Link {
                     links: Arc::clone(&links),
                     ports: (address.port(), own),
+                    since: Instant::now(),
                     from: OnceCell::new(),
                     to,
                 };

@@ -67,7 +67,7 @@ async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> 
         .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-async fn open(port: u16) -> io::Result<Connection> {
+pub(super) async fn open(port: u16) -> io::Result<Connection> {
     Connection::open(&format!("127.0.0.1:{port}"), &Login::default()).await
 }
 
@@ -79,7 +79,7 @@ pub(super) async fn call(port: u16, words: &[&str]) -> io::Result<Frame> {
         .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-fn items(frame: Frame) -> Vec<Frame> {
+pub(super) fn items(frame: Frame) -> Vec<Frame> {
     match frame {
         Frame::Array(items) => items,
         _ => Vec::new(),

@@ -18,7 +18,7 @@ use crate::demo::cluster::Cluster;
 
 /// How long a step may take.
 pub(super) const STEP: Duration = Duration::from_secs(90);
-const LOOK: Duration = Duration::from_millis(50);
+pub(super) const LOOK: Duration = Duration::from_millis(50);
 
 pub(super) struct StoreNode {
     pub(super) zone: &'static str,

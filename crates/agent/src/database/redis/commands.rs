@@ -1,0 +1,134 @@
+//! What the commands in a replication stream do to which keys.
+
+use quorate_client::divergence::{Blob, Change, Effect};
+use quorate_client::{DataPosition, FencingToken, ShardId};
+
+const LEDGER_PREFIX: &str = "quorate:merged:";
+/// Lua passes at most 8,000 arguments.
+const WORDS_MAX: usize = 5_000;
+/// These read and write only the key after their name, and have no time in their arguments.
+const SINGLE_KEY: [&str; 31] = [
+    "APPEND",
+    "BITFIELD",
+    "GEOADD",
+    "HDEL",
+    "LINSERT",
+    "LPOP",
+    "LPUSH",
+    "LPUSHX",
+    "LREM",
+    "LSET",
+    "LTRIM",
+    "PERSIST",
+    "PFADD",
+    "RPOP",
+    "RPUSH",
+    "RPUSHX",
+    "SETBIT",
+    "SETRANGE",
+    "SREM",
+    "XACK",
+    "XADD",
+    "XDEL",
+    "XSETID",
+    "XTRIM",
+    "ZADD",
+    "ZPOPMAX",
+    "ZPOPMIN",
+    "ZREM",
+    "ZREMRANGEBYLEX",
+    "ZREMRANGEBYRANK",
+    "ZREMRANGEBYSCORE",
+];
+
+/// The hash in database 0 that has the outcomes of a tenure's writes, by their offsets.
+pub(super) fn ledger_key(shard: ShardId, token: FencingToken) -> String {
+    format!("{LEDGER_PREFIX}{shard}:{token}")
+}
+
+/// The write whose outcome a change records in a ledger.
+pub(super) fn ledger_entry(change: &Change) -> Option<DataPosition> {
+    let key = str::from_utf8(change.key.0.strip_prefix(LEDGER_PREFIX.as_bytes())?).ok()?;
+    let token = FencingToken(key.split_once(':')?.1.parse().ok()?);
+    let offset = change.field.as_ref()?.text().parse().ok()?;
+    Some(DataPosition { token, offset })
+}
+
+fn number(word: &Blob) -> Option<f64> {
+    str::from_utf8(&word.0)
+        .ok()?
+        .parse()
+        .ok()
+        .filter(|it: &f64| it.is_finite())
+}
+
+/// Splits a command into one change for each key and number. Its name must be in upper case. Redis
+/// sends only commands that took effect, so `SETNX` equals `SET` here.
+pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
+    let name = words[0].text();
+    let part = |name: &str, arguments: &[&Blob], field: Option<&Blob>, effect| {
+        let command = [name.into()]
+            .into_iter()
+            .chain(arguments.iter().copied().cloned());
+        let key = arguments.first().copied().cloned().unwrap_or_default();
+        let mut change = Change::new(key, effect, command.collect());
+        change.field = field.cloned();
+        change
+    };
+    let whole = |field, effect| vec![part(&name, &Vec::from_iter(&words[1..]), field, effect)];
+    let add = |word, sign: f64| number(word).map_or(Effect::Other, |it| Effect::Add(sign * it));
+    let assign = |word| number(word).map_or(Effect::Other, Effect::Assign);
+    match (&*name, &words[1..]) {
+        ("FLUSHALL" | "FLUSHDB" | "SWAPDB", _) => whole(None, Effect::Everything),
+        _ if words.len() > WORDS_MAX => whole(None, Effect::Unknown),
+        ("INCR", [_]) => whole(None, Effect::Add(1.0)),
+        ("DECR", [_]) => whole(None, Effect::Add(-1.0)),
+        ("INCRBY", [_, amount]) => whole(None, add(amount, 1.0)),
+        ("DECRBY", [_, amount]) => whole(None, add(amount, -1.0)),
+        ("HINCRBY", [_, field, amount]) | ("ZINCRBY", [_, amount, field]) => {
+            whole(Some(field), add(amount, 1.0))
+        }
+        ("SADD", _) => whole(None, Effect::Insert),
+        ("PEXPIREAT", _) => whole(None, Effect::Expire),
+        ("SET" | "SETNX", [key, value, ..]) => {
+            vec![part("SET", &[key, value], None, assign(value))]
+        }
+        ("MSET" | "MSETNX", pairs) => pairs
+            .chunks_exact(2)
+            .map(|it| part("SET", &[&it[0], &it[1]], None, assign(&it[1])))
+            .collect(),
+        ("HSET" | "HMSET" | "HSETNX", [key, pairs @ ..]) => pairs
+            .chunks_exact(2)
+            .map(|it| part("HSET", &[key, &it[0], &it[1]], Some(&it[0]), assign(&it[1])))
+            .collect(),
+        ("ZADD", [key, rest @ ..]) if let Some((options, pairs)) = split_scores(rest) => {
+            let one = |pair: &[Blob]| {
+                let arguments: Vec<_> = [key].into_iter().chain(options).chain(pair).collect();
+                part(
+                    "ZADD",
+                    &arguments,
+                    Some(&pair[1]),
+                    number(&pair[0]).map_or(Effect::Other, Effect::Assign),
+                )
+            };
+            pairs.chunks_exact(2).map(one).collect()
+        }
+        ("DEL" | "UNLINK", keys) => keys
+            .iter()
+            .map(|it| part("UNLINK", &[it], None, Effect::Other))
+            .collect(),
+        (name, _) if SINGLE_KEY.contains(&name) => whole(None, Effect::Other),
+        _ => whole(None, Effect::Unknown),
+    }
+}
+
+/// The options and the pairs of a `ZADD`, unless an option could keep a higher score out.
+fn split_scores(arguments: &[Blob]) -> Option<(&[Blob], &[Blob])> {
+    let is_harmless = |it: &&Blob| {
+        [b"GT", b"CH"]
+            .iter()
+            .any(|name| it.0.eq_ignore_ascii_case(*name))
+    };
+    let (options, pairs) = arguments.split_at(arguments.iter().take_while(is_harmless).count());
+    number(pairs.first()?).map(|_| (options, pairs))
+}

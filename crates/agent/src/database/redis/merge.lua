@@ -1,0 +1,177 @@
+-- Decides and applies a batch of diverged writes, as `Step::decide` does for the SDK. `merge.rs`
+-- builds ARGV, and defines `check`. Redis has no rollback, so all checks come before the first write.
+--
+-- A verdict is a letter: m (merged), s (superseded), d (discarded), or h (held) with its reason.
+-- luacheck: read globals ARGV redis check
+
+local ARGV, call, try, tonumber = ARGV, redis.call, redis.pcall, tonumber
+local is_dry_run = ARGV[1] == 'dry'
+local selected
+
+local function select_db(db)
+  if db ~= selected then
+    call('SELECT', db)
+    selected = db
+  end
+end
+
+local function parse_edit(at)
+  local last = at + 8 + ARGV[at + 8]
+  local name, key = ARGV[at + 9], ARGV[at + 10]
+  local edit = {
+    action = ARGV[at], is_exact = ARGV[at + 1] == '1', db = ARGV[at + 2], expiry = ARGV[at + 3],
+    operand = tonumber(ARGV[at + 4]), min = tonumber(ARGV[at + 5]), max = tonumber(ARGV[at + 6]),
+    assumed = tonumber(ARGV[at + 7]), name = name, key = key, first = at + 9, last = last,
+    id = ARGV[at + 2] .. ' ' .. key,
+  }
+  if name == 'HSET' or name == 'HINCRBY' then
+    edit.field, edit.reader = ARGV[at + 11], 'HGET'
+  elseif name == 'ZADD' or name == 'ZINCRBY' then
+    edit.field, edit.reader = ARGV[last], 'ZSCORE'
+  end
+  return edit, last + 1
+end
+
+-- The stored number: nil if there is none, and NaN if the command could not use it.
+local function read_number(edit)
+  local text
+  if edit.field then text = try(edit.reader, edit.key, edit.field) else text = try('GET', edit.key) end
+  if not text then return nil end
+  if type(text) ~= 'string' then return 0 / 0 end
+  local needs_integer = edit.action == 'add' and edit.reader ~= 'ZSCORE'
+  if needs_integer and text ~= '0' and not text:find('^-?[1-9]%d*$') then return 0 / 0 end
+  return tonumber(text) or 0 / 0
+end
+
+local function is_precise(number)
+  return number < 2 ^ 53 and number > -2 ^ 53
+end
+
+-- Sets the edit's `before` and `after`. Returns a reason if it cannot be applied.
+local function propose(edit, numbers)
+  if not pcall(select_db, edit.db) then return 'the primary lacks its database' end
+  local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(ARGV, edit.first, edit.last))
+  if is_known and is_allowed and (edit.is_exact or edit.expiry ~= '') then
+    is_allowed = redis.acl_check_cmd('PEXPIREAT', edit.key, 1) and redis.acl_check_cmd('PERSIST', edit.key)
+    edit.is_new = call('EXISTS', edit.key) == 0
+  end
+  if not (is_known and is_allowed) then return "the agent's user may not run its command" end
+  if edit.action == 'union' and type(try('SCARD', edit.key)) ~= 'number' then return 'the key is not a set' end
+  local after = edit.operand
+  if not after then return nil end
+  edit.cell = edit.field and #edit.field .. ':' .. edit.field .. edit.id or edit.id
+  local before = numbers[edit.cell] or edit.assumed or read_number(edit)
+  if before and edit.action == 'add' then
+    after = before + after
+  elseif before and edit.action == 'max' and before >= after then
+    after, edit.loses = before, true
+  end
+  if not (is_precise(before or 0) and is_precise(edit.operand) and is_precise(after)) then
+    return 'the value is not a number below 2^53'
+  end
+  edit.before, edit.after, numbers[edit.cell] = before, after, after
+end
+
+local READS = ' EXISTS GET HEXISTS HGET HGETALL HLEN HMGET LINDEX LLEN LRANGE MGET PTTL SCARD SISMEMBER SMEMBERS '
+  .. 'STRLEN TTL TYPE XLEN ZCARD ZCOUNT ZRANGE ZSCORE '
+
+local function read_only(name, ...)
+  if not READS:find(' ' .. name:upper() .. ' ', 1, true) then error('it may not call ' .. name, 0) end
+  return call(name, ...)
+end
+
+-- Runs the service's own check. Returns a reason if that objects.
+local function run_check(edits)
+  local changes = {}
+  for n, edit in ipairs(edits) do
+    changes[n] = {
+      db = tonumber(edit.db), key = edit.key, field = edit.field, before = edit.before, after = edit.after,
+      command = { unpack(ARGV, edit.first, edit.last) },
+    }
+  end
+  select_db(edits[1].db)
+  local has_run, result = pcall(check, changes, { call = read_only })
+  if has_run and (result == nil or result == true) then return nil end
+  local reason = type(result) == 'table' and result.err or result or 'the check refuses it'
+  -- The agent's decoder limits the asterisks in a reply.
+  return ((has_run and '' or 'the check fails: ') .. tostring(reason):sub(1, 500):gsub('%*', '\1'))
+end
+
+local function decide(edits, held)
+  local numbers, loses = {}, true
+  for _, edit in ipairs(edits) do
+    local reason = held[edit.id] and 'an earlier write to its key is held' or propose(edit, numbers)
+    if reason then return 'h' .. reason end
+    loses = loses and edit.loses
+  end
+  if loses then return 's' end
+  for _, edit in ipairs(edits) do
+    local number = edit.cell and numbers[edit.cell]
+    if number and edit.min and number < edit.min then
+      return ('h%.16g would be below the minimum %.16g'):format(number, edit.min)
+    elseif number and edit.max and number > edit.max then
+      return ('h%.16g would be above the maximum %.16g'):format(number, edit.max)
+    end
+  end
+  local reason = check and run_check(edits)
+  return reason and 'h' .. reason or 'm'
+end
+
+local function apply(edit)
+  select_db(edit.db)
+  if edit.name == 'SET' then
+    call('SET', edit.key, ARGV[edit.last], 'KEEPTTL')
+  elseif edit.action ~= 'expire' then
+    call(unpack(ARGV, edit.first, edit.last))
+  end
+  if edit.expiry == '' then
+    if edit.is_exact then call('PERSIST', edit.key) end
+  elseif edit.is_exact or edit.is_new then
+    call('PEXPIREAT', edit.key, edit.expiry)
+  elseif call('PEXPIREAT', edit.key, edit.expiry, 'GT') == 0 and edit.action == 'expire' then
+    call('PEXPIREAT', edit.key, edit.expiry, 'NX')
+  end
+end
+
+-- The ledger comes first: a server that is full or fenced refuses only a script's first write.
+local function commit(ledger, offset, verdict, edits)
+  select_db('0')
+  call('HSET', ledger, offset, verdict)
+  for n, edit in ipairs(edits) do
+    if not edit.loses and not pcall(apply, edit) then
+      verdict = ('hRedis has refused change %d; those before it are applied'):format(n)
+      select_db('0')
+      call('HSET', ledger, offset, verdict)
+      break
+    end
+  end
+  return verdict
+end
+
+local function merge(at, edits, held)
+  local ledger, offset, verdict = ARGV[at], ARGV[at + 1], ARGV[at + 2]
+  select_db('0')
+  local known = call('HGET', ledger, offset)
+  if known then return known end
+  if verdict == '' then verdict = decide(edits, held) end
+  if #verdict > 1 or verdict == 'h' then return verdict end
+  if not is_dry_run then return commit(ledger, offset, verdict, edits) end
+  for _, edit in ipairs(edits) do
+    verdict = verdict .. (edit.after and ('%.17g '):format(edit.after) or ' ')
+  end
+  return verdict
+end
+
+local verdicts, held, at = {}, {}, 2
+while ARGV[at] do
+  local edits, next_at = {}, at + 4
+  for n = 1, tonumber(ARGV[at + 3]) do
+    edits[n], next_at = parse_edit(next_at)
+  end
+  local verdict = merge(at, edits, held)
+  if verdict:sub(1, 1) == 'h' then
+    for _, edit in ipairs(edits) do held[edit.id] = true end
+  end
+  verdicts[#verdicts + 1], at = verdict, next_at
+end
+return verdicts

@@ -1,0 +1,299 @@
+//! Merges a tail into the primary, by the script `merge.lua`.
+
+use std::io;
+
+use quorate_client::divergence::{
+    Edit, Effect, KeyFilter, Outcome, Plan, Scope, Service, Step, Strategy, Target, Verdict,
+};
+use quorate_client::{DataPosition, ShardKey};
+use tokio::sync::watch;
+
+use super::commands::{ledger_entry, ledger_key};
+use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
+use super::{Info, in_time};
+use crate::database::Published;
+use crate::database::config::RedisConfig;
+use crate::database::divergence::Primary;
+use crate::resp::{Connection, Frame, Pipeline, text_of};
+
+const SCRIPT: &str = include_str!("merge.lua");
+const WAIT_MS: &str = "5000";
+
+pub(in crate::database) struct RedisService {
+    pub(in crate::database) config: RedisConfig,
+    pub(in crate::database) published: watch::Receiver<Published>,
+}
+
+/// One connection. A change of role closes it, so all its verdicts are of one history.
+pub(in crate::database) struct RedisTarget {
+    config: RedisConfig,
+    primary: Primary,
+    scope: Scope,
+    connection: Connection,
+    script: String,
+    /// The primary's writes since the fork, and the keys that they have changed.
+    since_fork: Option<(Stream, KeyFilter)>,
+    /// A ledger that this pass has used.
+    ledger: Option<String>,
+}
+
+/// Trying again does not help against a missing right or a mistake in the check.
+fn failure(why: &str) -> io::Error {
+    let (kind, why) = match why {
+        // Redis' message could name a key.
+        _ if why.contains("NOPERM") || why.contains("ACL") || why.contains("user executing") => (
+            io::ErrorKind::InvalidInput,
+            "the agent's user lacks a permission on the primary; `ACL LOG` there names it".into(),
+        ),
+        _ if why.contains("Error compiling") => (
+            io::ErrorKind::InvalidInput,
+            format!("`merge_check`: {why}").replace("user_script:", "line "),
+        ),
+        _ => (io::ErrorKind::Other, format!("the primary: {why}")),
+    };
+    io::Error::new(kind, why)
+}
+
+/// Runs commands, and returns the last reply.
+async fn run(connection: &mut Connection, pipeline: Pipeline) -> io::Result<Frame> {
+    let mut replies = in_time(connection.run(pipeline))
+        .await
+        .map_err(|it| failure(&it.to_string()))?;
+    match replies.iter().find(|it| matches!(it, Frame::Error(_))) {
+        Some(error) => Err(failure(&text_of(error))),
+        None => Ok(replies.pop().expect("each command has a reply")),
+    }
+}
+
+impl Service for RedisService {
+    type Target = RedisTarget;
+
+    async fn history(&self, shard: &ShardKey) -> io::Result<Vec<DataPosition>> {
+        Ok(Primary::of(&self.published, shard)?.history)
+    }
+
+    async fn connect(&self, mut scope: Scope) -> io::Result<RedisTarget> {
+        let primary = Primary::of(&self.published, &scope.shard)?;
+        // After a cold start, the fork's offset can be one of another stream.
+        scope.fork.take_if(|fork| {
+            !primary
+                .history
+                .iter()
+                .any(|it| it.token == fork.token && it >= fork)
+        });
+        // The check comes first, so that errors have its own line numbers.
+        let script = match self.config.read_check()? {
+            Some(check) => format!("local function check(changes, redis) {check}\nend\n{SCRIPT}"),
+            None => format!("local check\n{SCRIPT}"),
+        };
+        let opened = in_time(Connection::open(&primary.address, &self.config.login())).await;
+        let (mut connection, mut load) = (
+            opened.map_err(|it| failure(&it.to_string()))?,
+            Pipeline::default(),
+        );
+        load.push(&["SCRIPT", "LOAD", &script]);
+        let script = text_of(&run(&mut connection, load).await?);
+        Ok(RedisTarget {
+            config: self.config.clone(),
+            primary,
+            scope,
+            connection,
+            script,
+            since_fork: None,
+            ledger: None,
+        })
+    }
+}
+
+fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit) {
+    let change = &edit.change;
+    let action = match (edit.merge, change.effect) {
+        (_, Effect::Expire) => "expire",
+        (_, Effect::Add(_)) => "add",
+        (Strategy::Max, _) => "max",
+        (Strategy::Union, _) => "union",
+        _ => "repeat",
+    };
+    let is_exact = u8::from(edit.merge == Strategy::Unchanged);
+    let expiry = change
+        .expires_at_ms
+        .map(|it| it.to_string())
+        .unwrap_or_default();
+    let numbers = [edit.operand(), edit.min, edit.max, edit.assumed]
+        .map(|it| it.map(|it| it.to_string()).unwrap_or_default());
+    let head = [
+        action.into(),
+        is_exact.to_string(),
+        change.db.to_string(),
+        expiry,
+    ];
+    words.extend(
+        head.into_iter()
+            .chain(numbers)
+            .chain([change.command.len().to_string()])
+            .map(String::into_bytes),
+    );
+    words.extend(change.command.iter().map(|it| it.0.clone()));
+}
+
+/// The script answers with a letter, and the reason or the values.
+fn verdict_of(reply: &Frame) -> Verdict {
+    let text = text_of(reply).replace('\u{1}', "*");
+    match text.split_at_checked(1).unwrap_or_default() {
+        ("m", values) => {
+            let mut verdict = Verdict::new(Outcome::Merged, "");
+            verdict.values = values
+                .split_terminator(' ')
+                .map(|it| it.parse().ok())
+                .collect();
+            verdict
+        }
+        ("s", _) => Verdict::new(Outcome::Superseded, "the leader's value is not lower"),
+        ("d", _) => Verdict::new(Outcome::Discarded, ""),
+        (_, reason) => Verdict::new(Outcome::Held, reason),
+    }
+}
+
+impl RedisTarget {
+    /// Watches the keys of the rule `unchanged`, and reads the primary's writes up to that moment.
+    async fn watch(&mut self, steps: &[Step]) -> io::Result<()> {
+        let mut pipeline = Pipeline::default();
+        let edits = steps.iter().flat_map(Step::edits);
+        for edit in edits
+            .filter(|it| it.merge == Strategy::Unchanged && self.is_unchanged(it) != Some(false))
+        {
+            pipeline.push(&["SELECT", &edit.change.db.to_string()]);
+            pipeline.push(&[b"WATCH", edit.change.key.0.as_slice()]);
+            // This deletes a key that has expired, which the stream then shows.
+            pipeline.push(&[b"EXISTS", edit.change.key.0.as_slice()]);
+        }
+        // An open stream is always read, or the primary would buffer it.
+        let Some(fork) = self
+            .scope
+            .fork
+            .filter(|_| !pipeline.is_empty() || self.since_fork.is_some())
+        else {
+            return Ok(());
+        };
+        pipeline.push(&["INFO", "replication"]);
+        let info = Info(text_of(&run(&mut self.connection, pipeline).await?));
+        let end = info.number("master_repl_offset")?;
+        // An offset outside the backlog would start a full sync.
+        if self.since_fork.is_none()
+            && backlog_start(&info).is_some_and(|it| (it..=end).contains(&fork.offset))
+        {
+            let connection = in_time(Connection::open(
+                &self.primary.address,
+                &self.config.login(),
+            ))
+            .await?;
+            let mut stream = Stream::request(connection, &info, Some(fork.offset)).await?;
+            self.since_fork = stream
+                .has_commands()
+                .await?
+                .then(|| (stream, KeyFilter::default()));
+        }
+        let Some((stream, changed)) = &mut self.since_fork else {
+            self.scope.fork = None;
+            return Ok(());
+        };
+        while stream.offset < end {
+            // The script records each write in the ledger before it applies it.
+            let mut is_own = false;
+            for mut change in stream.next().await? {
+                is_own = ledger_entry(&change).map_or(is_own, |it| self.scope.contains(it));
+                if change.db == UNKNOWN_DB {
+                    make_unknown(&mut change);
+                }
+                if !is_own {
+                    changed.insert(&change);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn is_unchanged(&self, edit: &Edit) -> Option<bool> {
+        self.since_fork
+            .as_ref()
+            .map(|(_, changed)| !changed.contains(&edit.change))
+    }
+
+    fn call_of(&self, steps: &[Step]) -> Vec<Vec<u8>> {
+        let mode = if self.scope.is_dry_run { "dry" } else { "real" };
+        let mut words = Vec::from(["EVALSHA", &self.script, "0", mode].map(Vec::from));
+        for step in steps {
+            let edits = step.edits();
+            let conflict = edits
+                .iter()
+                .find_map(|it| it.check_unchanged(self.is_unchanged(it)).err());
+            let verdict = match &step.plan {
+                Plan::Discard => "d".into(),
+                Plan::Hold(reason) => format!("h{reason}"),
+                Plan::Apply(_) => conflict
+                    .map(|reason| format!("h{reason}"))
+                    .unwrap_or_default(),
+            };
+            let DataPosition { token, offset } = step.position;
+            let head = [
+                ledger_key(self.scope.shard.id, token),
+                offset.to_string(),
+                verdict,
+                edits.len().to_string(),
+            ];
+            words.extend(head.map(String::into_bytes));
+            edits.iter().for_each(|it| push_edit(&mut words, it));
+        }
+        words
+    }
+}
+
+impl Target for RedisTarget {
+    /// Other clients wait while the script runs.
+    const BATCH_CHANGES: usize = 8;
+
+    async fn apply(&mut self, steps: &[Step]) -> io::Result<Vec<Verdict>> {
+        // Each conflict takes a key out of the watched ones, unless another node merges this tail.
+        for _ in 0..=steps.iter().flat_map(Step::edits).count() {
+            self.watch(steps).await?;
+            let mut pipeline = Pipeline::default();
+            pipeline.push(&["MULTI"]);
+            pipeline.push(&self.call_of(steps));
+            pipeline.push(&["EXEC"]);
+            let Frame::Array(mut replies) = run(&mut self.connection, pipeline).await? else {
+                continue;
+            };
+            let verdicts: Vec<_> = match replies.pop().unwrap_or(Frame::Null) {
+                Frame::Array(verdicts) => verdicts.iter().map(verdict_of).collect(),
+                error => return Err(failure(&text_of(&error))),
+            };
+            if let Some((step, _)) = steps
+                .iter()
+                .zip(&verdicts)
+                .find(|(_, it)| it.outcome != Outcome::Held)
+            {
+                self.ledger = Some(ledger_key(self.scope.shard.id, step.position.token));
+            }
+            return Ok(verdicts);
+        }
+        Err(io::Error::other("another node merges the same keys"))
+    }
+
+    async fn replicated(&mut self) -> io::Result<()> {
+        self.since_fork = None;
+        let (Some(ledger), acks) = (&self.ledger, self.primary.acks) else {
+            return Ok(());
+        };
+        let mut pipeline = Pipeline::default();
+        // `WAIT` covers the verdicts of an earlier connection only after a write on this one.
+        pipeline.push(&["SELECT", "0"]);
+        pipeline.push(&["HSET", ledger, "0", ""]);
+        pipeline.push(&["WAIT", &acks.to_string(), WAIT_MS]);
+        match run(&mut self.connection, pipeline).await? {
+            Frame::Integer(count) if count >= acks.into() => Ok(()),
+            _ => Err(io::Error::other(
+                "too few replicas have confirmed the merge",
+            )),
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Reads a server's replication stream. It never acknowledges an offset, so `WAIT` does not count
+//! it.
+
+use std::io;
+
+use quorate_client::divergence::{Blob, Change, Effect, TailWriter};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
+
+use super::commands::changes_of;
+use super::{Info, in_time};
+use crate::resp::Connection;
+
+/// The database of the commands before the stream's first `SELECT`.
+pub(super) const UNKNOWN_DB: u32 = u32::MAX;
+const SELECT: &[u8] = b"*2\r\n$6\r\nSELECT\r\n";
+const LINE_BYTES_MAX: u64 = 1024;
+const MARK_BYTES: usize = 40;
+
+pub(super) struct Stream {
+    reader: Box<dyn AsyncBufRead + Unpin>,
+    /// The offset of the last byte that was read.
+    pub(super) offset: u64,
+    pub(super) db: u32,
+}
+
+fn malformed() -> io::Error {
+    io::Error::other("the replication stream is malformed, or has ended")
+}
+
+/// The lowest offset after which a server's backlog has all commands.
+pub(super) fn backlog_start(info: &Info) -> Option<u64> {
+    let first = info
+        .number("repl_backlog_first_byte_offset")
+        .ok()?
+        .checked_sub(1);
+    first.filter(|_| info.text("repl_backlog_active") == "1")
+}
+
+impl Stream {
+    /// Asks for the commands after an offset, or without one for an RDB file.
+    pub(super) async fn request(
+        mut connection: Connection,
+        info: &Info,
+        after: Option<u64>,
+    ) -> io::Result<Self> {
+        let (id, first) = after.map_or(("?", "-1".into()), |it| {
+            (info.text("master_replid"), (it + 1).to_string())
+        });
+        connection.send(&[&["PSYNC", id, &first]]).await?;
+        Ok(Self {
+            reader: Box::new(BufReader::new(connection.into_stream())),
+            offset: after.unwrap_or(0),
+            db: UNKNOWN_DB,
+        })
+    }
+
+    async fn line(&mut self) -> io::Result<String> {
+        let mut line = String::new();
+        (&mut self.reader)
+            .take(LINE_BYTES_MAX)
+            .read_line(&mut line)
+            .await?;
+        Some(line)
+            .filter(|it| it.ends_with('\n'))
+            .ok_or_else(malformed)
+    }
+
+    /// A server that prepares an RDB file sends an empty line each second.
+    async fn reply(&mut self) -> io::Result<String> {
+        loop {
+            match in_time(self.line()).await?.trim() {
+                "" => {}
+                line if line.starts_with('-') => {
+                    return Err(io::Error::other(format!("PSYNC: {}", &line[1..])));
+                }
+                line => return Ok(line.into()),
+            }
+        }
+    }
+
+    /// Reads the server's answer: true if commands follow, false for an RDB file.
+    pub(super) async fn has_commands(&mut self) -> io::Result<bool> {
+        Ok(self.reply().await?.starts_with("+CONTINUE"))
+    }
+
+    async fn length(&mut self, kind: char) -> io::Result<u64> {
+        let line = self.line().await?;
+        self.offset += line.len() as u64;
+        line.strip_prefix(kind)
+            .and_then(|it| it.trim_end().parse().ok())
+            .ok_or_else(malformed)
+    }
+
+    async fn bytes(&mut self, length: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        (&mut self.reader)
+            .take(length)
+            .read_to_end(&mut bytes)
+            .await?;
+        self.offset += bytes.len() as u64;
+        Some(bytes)
+            .filter(|it| it.len() as u64 == length)
+            .ok_or_else(malformed)
+    }
+
+    async fn command(&mut self) -> io::Result<Vec<Blob>> {
+        let mut words = Vec::new();
+        for _ in 0..self.length('*').await? {
+            let length = self.length('$').await?;
+            let mut word = self.bytes(length.saturating_add(2)).await?;
+            word.truncate(word.len() - 2);
+            words.push(Blob(word));
+        }
+        words
+            .first_mut()
+            .ok_or_else(malformed)?
+            .0
+            .make_ascii_uppercase();
+        Ok(words)
+    }
+
+    /// Reads a command or a transaction. Some change nothing.
+    pub(super) async fn next(&mut self) -> io::Result<Vec<Change>> {
+        let (mut changes, mut is_in_transaction) = (Vec::new(), false);
+        loop {
+            let words = in_time(self.command()).await?;
+            match words[0].0.as_slice() {
+                b"MULTI" => is_in_transaction = true,
+                b"EXEC" => is_in_transaction = false,
+                b"SELECT" => {
+                    self.db = words
+                        .get(1)
+                        .and_then(|it| it.text().parse().ok())
+                        .ok_or_else(malformed)?;
+                }
+                b"PING" | b"REPLCONF" | b"PUBLISH" | b"SPUBLISH" => {}
+                _ => changes.extend(changes_of(&words).into_iter().map(|mut it| {
+                    it.db = self.db;
+                    it
+                })),
+            }
+            if !is_in_transaction {
+                return Ok(changes);
+            }
+        }
+    }
+
+    /// Skips to an offset, and learns the database from the last `SELECT` before it. The skipped
+    /// bytes may begin inside a command.
+    pub(super) async fn skip_to(&mut self, offset: u64) -> io::Result<()> {
+        let mut skipped = in_time(self.bytes(offset - self.offset)).await?;
+        let Some(at) = skipped.windows(SELECT.len()).rposition(|it| it == SELECT) else {
+            return Ok(());
+        };
+        let rest = skipped.split_off(at);
+        let end = rest.len() as u64;
+        let mut rest = Self {
+            reader: Box::new(io::Cursor::new(rest)),
+            offset: 0,
+            db: UNKNOWN_DB,
+        };
+        // Those bytes could be part of a value. Then whole commands do not follow.
+        while rest.offset < end {
+            if rest.next().await.is_err() {
+                return Ok(());
+            }
+        }
+        self.db = rest.db;
+        Ok(())
+    }
+
+    /// Copies an RDB file. It comes with its length, or between two random marks.
+    pub(super) async fn copy_snapshot(&mut self, writer: &mut TailWriter<'_>) -> io::Result<()> {
+        let header = self.reply().await?;
+        let Some(mark) = header.strip_prefix("$EOF:") else {
+            let mut left: u64 = header
+                .trim_start_matches('$')
+                .parse()
+                .map_err(|_| malformed())?;
+            while left > 0 {
+                let part = in_time(self.bytes(left.min(1 << 16))).await?;
+                left -= part.len() as u64;
+                writer.push_snapshot(&part)?;
+            }
+            return Ok(());
+        };
+        let mut buffer = Vec::with_capacity(1 << 16);
+        while buffer != mark.as_bytes() {
+            if in_time(self.reader.read_buf(&mut buffer)).await? == 0 {
+                return Err(malformed());
+            }
+            writer.push_snapshot(
+                buffer
+                    .drain(..buffer.len().saturating_sub(MARK_BYTES))
+                    .as_slice(),
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// Marks a change as one that cannot be merged, and that may touch its keys in any database.
+pub(super) fn make_unknown(change: &mut Change) {
+    if change.effect != Effect::Everything {
+        change.effect = Effect::Unknown;
+    }
+}

@@ -1,0 +1,175 @@
+//! Gets the diverged writes out of a parked server.
+
+use std::io;
+
+use quorate_client::divergence::{Blob, Change, TailRange, TailWriter, Write};
+use quorate_client::{DataPosition, FencingToken};
+use quorate_failover::{Role, Tail};
+
+use super::commands::ledger_entry;
+use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
+use super::{FENCE, Info, PAUSE, in_time};
+use crate::database::config::RedisConfig;
+use crate::resp::{Connection, Frame, Pipeline, text_of};
+
+/// How far before the fork the stream is searched for its last `SELECT`.
+const LOOK_BACK_BYTES: u64 = 4 << 20;
+/// The expiry times of the keys in so much of the stream are read at once.
+const CHUNK_BYTES: u64 = 16 << 10;
+/// `PEXPIRETIME` of a key that does not exist.
+const MISSING: i64 = -2;
+
+pub(in crate::database) struct Source {
+    control: Connection,
+    stream: Stream,
+    /// The databases that have keys.
+    databases: Vec<u32>,
+}
+
+impl Source {
+    /// A parked server refuses `PSYNC`, so it becomes a primary for a moment. The pause keeps
+    /// writes out, even without the fence, and keeps keys from expiring.
+    pub(in crate::database) async fn open(
+        config: &RedisConfig,
+        run: &str,
+        range: TailRange,
+    ) -> io::Result<Self> {
+        in_time(async {
+            let login = config.login();
+            let mut control = Connection::open(&config.address, &login).await?;
+            let mut replica = Connection::open(&config.address, &login).await?;
+            replica.call(&["REPLCONF", "capa", "eof"]).await?;
+            let info = Info(text_of(
+                &control
+                    .call(&["INFO", "server", "replication", "keyspace"])
+                    .await?,
+            ));
+            if info.text("run_id") != run || info.role()? != Role::Parked {
+                return Err(io::Error::other(
+                    "the server has restarted, or is not parked",
+                ));
+            }
+            let TailRange { fork, end, .. } = range;
+            let has_range = fork.token > FencingToken::ZERO && fork < end;
+            let start = backlog_start(&info).filter(|it| has_range && *it <= fork.offset);
+            let after = start.map(|it| it.max(fork.offset.saturating_sub(LOOK_BACK_BYTES)));
+            let pause = ["CLIENT", "PAUSE", &PAUSE.as_millis().to_string(), "WRITE"];
+            // The first is refused without the module.
+            control
+                .call_all(&[&[FENCE, "0"], &pause, &["REPLICAOF", "NO", "ONE"]])
+                .await?;
+            let stream = Stream::request(replica, &info, after).await;
+            // The answer can take seconds. After this round trip, the server has read the request.
+            control.call_all(&[&["PING"]]).await?;
+            control.call(&["REPLICAOF", "127.0.0.1", "0"]).await?;
+            control.call(&["CLIENT", "UNPAUSE"]).await?;
+            let number = |line: &str| {
+                line.strip_prefix("db")?
+                    .split_once(":keys=")?
+                    .0
+                    .parse()
+                    .ok()
+            };
+            Ok(Self {
+                control,
+                stream: stream?,
+                databases: info.0.lines().filter_map(number).collect(),
+            })
+        })
+        .await
+    }
+
+    pub(in crate::database) async fn copy(
+        mut self,
+        tail: &Tail,
+        writer: &mut TailWriter<'_>,
+    ) -> io::Result<()> {
+        if !self.stream.has_commands().await? {
+            return self.stream.copy_snapshot(writer).await;
+        }
+        let TailRange { fork, end, .. } = tail.range;
+        self.stream.skip_to(fork.offset).await?;
+        while self.stream.offset < end.offset {
+            let (mut writes, until) =
+                (Vec::new(), end.offset.min(self.stream.offset + CHUNK_BYTES));
+            while self.stream.offset < until {
+                let changes = self.stream.next().await?;
+                let offset = self.stream.offset;
+                let token = tail
+                    .tenures
+                    .iter()
+                    .find(|it| it.offset >= offset)
+                    .unwrap_or(&end)
+                    .token;
+                let mut write = Write::new(DataPosition { token, offset }, changes);
+                write.is_merge = write.changes.iter().any(|it| ledger_entry(it).is_some());
+                writes.extend(Some(write).filter(|it| !it.changes.is_empty()));
+            }
+            let mut changes: Vec<_> = writes.iter_mut().flat_map(|it| &mut it.changes).collect();
+            self.find_database(&mut changes).await?;
+            self.add_expiry_times(&mut changes).await?;
+            writes.iter().try_for_each(|it| writer.push(it))?;
+        }
+        Ok(())
+    }
+
+    /// Each key's `PEXPIRETIME`. `None` if the server serves no stale data.
+    async fn expiry_times(
+        &mut self,
+        keys: impl Iterator<Item = (u32, &Blob)>,
+    ) -> io::Result<Vec<Option<i64>>> {
+        let mut pipeline = Pipeline::default();
+        for (db, key) in keys {
+            pipeline.push(&["SELECT", &db.to_string()]);
+            pipeline.push(&[b"PEXPIRETIME", key.0.as_slice()]);
+        }
+        let time = |pair: &[Frame]| match pair {
+            [_, Frame::Error(why)] if why.starts_with("MASTERDOWN") => Ok(None),
+            [Frame::SimpleString(_), Frame::Integer(time)] => Ok(Some(*time)),
+            _ => Err(io::Error::other(
+                "the agent's user needs `~* +select +pexpiretime`",
+            )),
+        };
+        in_time(self.control.run(pipeline))
+            .await?
+            .chunks(2)
+            .map(time)
+            .collect()
+    }
+
+    /// Redis sends `SELECT` only when the database changes. Without one, the changes are of the
+    /// only database that has any of their keys, or any keys at all.
+    async fn find_database(&mut self, changes: &mut [&mut Change]) -> io::Result<()> {
+        let count = changes.iter().take_while(|it| it.db == UNKNOWN_DB).count();
+        let (changes, mut candidates) = (&mut changes[..count], Vec::new());
+        for db in self.databases.clone() {
+            let times = self
+                .expiry_times(changes.iter().map(|it| (db, &it.key)))
+                .await?;
+            let has_any = times.iter().any(|it| *it != Some(MISSING));
+            candidates.extend((has_any || self.databases.len() == 1).then_some(db));
+        }
+        if let [db] = candidates[..] {
+            changes.iter_mut().for_each(|it| it.db = db);
+        }
+        Ok(())
+    }
+
+    async fn add_expiry_times(&mut self, changes: &mut [&mut Change]) -> io::Result<()> {
+        let (unknown, changes) =
+            changes.split_at_mut(changes.partition_point(|it| it.db == UNKNOWN_DB));
+        unknown.iter_mut().for_each(|it| make_unknown(it));
+        let times = self
+            .expiry_times(changes.iter().map(|it| (it.db, &it.key)))
+            .await?;
+        for (change, time) in changes.iter_mut().zip(times) {
+            match time {
+                None => make_unknown(change),
+                Some(_) if change.command[0].0 == b"UNLINK" => {}
+                Some(MISSING) => change.expires_at_ms = Some(0),
+                Some(time) => change.expires_at_ms = time.try_into().ok(),
+            }
+        }
+        Ok(())
+    }
+}

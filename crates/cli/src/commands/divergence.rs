@@ -1,0 +1,298 @@
+//! `quorate divergence`: lists divergences, and gives orders about them.
+
+mod writes;
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use quorate_client::Client;
+use quorate_client::divergence::{Divergence, DivergenceOrder, Listing, SNAPSHOT_FILE, TailState};
+
+use crate::args::{Careful, duration};
+use crate::context::{Context, word};
+use crate::exit::{Code, Failure};
+use crate::output::{self, Format, Table, or_dash};
+pub(crate) use writes::open;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct DivergenceArgs {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+struct Ordered {
+    /// Number of the divergence.
+    id: u64,
+    /// How long to wait for its node. The order stays in force afterwards.
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = duration)]
+    wait: Duration,
+}
+
+#[derive(Clone, Debug, clap::Subcommand)]
+enum Verb {
+    /// List the open divergences.
+    List {
+        /// Also list the closed ones.
+        #[arg(long)]
+        all: bool,
+    },
+    /// Show one, and on its node's host the first held writes.
+    Show {
+        /// Number of the divergence.
+        id: u64,
+    },
+    /// Merge the held writes, by the rules on their node.
+    Merge {
+        #[command(flatten)]
+        ordered: Ordered,
+        /// Show what would be done, without doing it.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Give up the held writes, and close the divergence.
+    Discard {
+        #[command(flatten)]
+        ordered: Ordered,
+        /// Close it without its node, as when that is gone for good.
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        careful: Careful,
+    },
+    /// Print each write with its outcome, as a line of JSON. Run it on the node's host.
+    Export {
+        /// Number of the divergence.
+        #[arg(required_unless_present = "directory")]
+        id: Option<u64>,
+        /// Read this directory of a tail instead, without the servers.
+        #[arg(long, value_name = "DIR", conflicts_with = "id")]
+        directory: Option<PathBuf>,
+        /// Only the held writes.
+        #[arg(long)]
+        held: bool,
+    },
+}
+
+async fn find(client: &Client, id: u64) -> anyhow::Result<Divergence> {
+    let found = client
+        .divergences(None)
+        .await?
+        .into_iter()
+        .find(|it| it.id == id);
+    let missing = || {
+        Failure::new(Code::NotFound, format!("there is no divergence {id}"))
+            .with_hint("`quorate divergence list --all` shows them")
+    };
+    Ok(found.ok_or_else(missing)?)
+}
+
+/// Gives an order, and returns the divergence once its node has carried that out.
+pub(crate) async fn steer(
+    client: &Client,
+    divergence: &Divergence,
+    order: DivergenceOrder,
+    wait: Duration,
+) -> anyhow::Result<Divergence> {
+    let revision = client.steer_divergence(divergence, order).await?.revision;
+    let (mut last, since) = (divergence.clone(), Instant::now());
+    loop {
+        // The order outlasts an outage of the servers.
+        if let Ok(found) = find(client, divergence.id).await {
+            last = found;
+            if last.order.is_none_or(|(_, it)| it != revision) {
+                break;
+            }
+        }
+        if since.elapsed() >= wait {
+            let why = last
+                .tail
+                .problem
+                .as_deref()
+                .map_or("it is busy or down".into(), writes::printable);
+            let failure = Failure::new(
+                Code::Unknown,
+                format!("node {} has not finished the order: {why}", last.tail.node),
+            );
+            return Err(failure
+                .with_hint(format!(
+                    "the order stays in force; see `quorate divergence show {}`",
+                    last.id
+                ))
+                .into());
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    let (code, why) = match (&last.tail.problem, last.tail.answered == revision) {
+        _ if order == DivergenceOrder::Abandon => return Ok(last),
+        (None, true) => return Ok(last),
+        (Some(why), true) => (Code::Failed, writes::printable(why)),
+        (_, false) => (
+            Code::Unknown,
+            format!(
+                "another order or an automatic merge came between; it is {} with {}",
+                last.tail.state, last.tail.counts
+            ),
+        ),
+    };
+    Err(Failure::new(code, format!("divergence {}: {why}", last.id)).into())
+}
+
+impl DivergenceArgs {
+    pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        let client = context.client()?;
+        match &self.verb {
+            Verb::List { all } => {
+                let mut listed = client.divergences(None).await?;
+                listed.retain(|it| *all || it.tail.state.is_open());
+                list(context, &listed)
+            }
+            Verb::Show { id } => {
+                let found = find(&client, *id).await?;
+                context.done(
+                    &found,
+                    &(describe(&found) + &writes::first_held(&found, Listing::Outcomes)),
+                )
+            }
+            Verb::Merge { ordered, dry_run } => {
+                let order = if *dry_run {
+                    DivergenceOrder::DryRun
+                } else {
+                    DivergenceOrder::Merge
+                };
+                let done = steer(
+                    &client,
+                    &find(&client, ordered.id).await?,
+                    order,
+                    ordered.wait,
+                )
+                .await?;
+                let text = match done.tail.preview {
+                    Some(counts) => format!(
+                        "a merge would end with {counts}{}",
+                        writes::first_held(&done, Listing::Preview)
+                    ),
+                    None => format!(
+                        "{}{}",
+                        done.tail.counts,
+                        writes::first_held(&done, Listing::Outcomes)
+                    ),
+                };
+                context.done(&done, &text)
+            }
+            Verb::Discard {
+                ordered,
+                force,
+                careful,
+            } => {
+                let found = find(&client, ordered.id).await?;
+                let (order, what) = match found.tail.state {
+                    TailState::Saved if !force => (
+                        DivergenceOrder::Discard,
+                        format!("{} held writes", found.tail.counts.held),
+                    ),
+                    _ => (DivergenceOrder::Abandon, "the unmerged writes".into()),
+                };
+                let what = format!("{what} of {} in {}", found.tail.node, found.tail.shard.name);
+                if careful.dry_run {
+                    return context.done(&found, &format!("would discard {what}"));
+                }
+                context
+                    .confirm(*careful, &format!("Discard {what}?"))
+                    .await?;
+                let done = steer(&client, &found, order, ordered.wait).await?;
+                context.done(&done, &describe(&done))
+            }
+            Verb::Export {
+                id,
+                directory,
+                held,
+            } => {
+                let reader = match (id, directory) {
+                    (Some(id), _) => open(&find(&client, *id).await?, Listing::Outcomes)?,
+                    (None, directory) => writes::open_directory(
+                        &directory.clone().unwrap_or_default(),
+                        Listing::Outcomes,
+                    )?,
+                };
+                writes::export(reader, *held).map(|()| 0)
+            }
+        }
+    }
+}
+
+fn list(context: &Context, listed: &[Divergence]) -> anyhow::Result<u8> {
+    if listed.is_empty() || context.format() == Format::Json {
+        return context.done(&listed, "no divergence is open");
+    }
+    let mut table = Table::new(&[
+        "ID",
+        "GROUP",
+        "NODE",
+        "STATE",
+        "MERGED",
+        "SUPERSEDED",
+        "DISCARDED",
+        "HELD",
+        "PROBLEM",
+    ]);
+    for Divergence { id, tail, .. } in listed {
+        table.row([
+            id.to_string(),
+            tail.shard.name.to_string(),
+            tail.node.to_string(),
+            tail.state.to_string(),
+            tail.counts.merged.to_string(),
+            tail.counts.superseded.to_string(),
+            tail.counts.discarded.to_string(),
+            tail.counts.held.to_string(),
+            or_dash(tail.problem.as_deref().map(writes::printable)),
+        ]);
+    }
+    output::table(&table).map(|()| 0)
+}
+
+fn describe(divergence: &Divergence) -> String {
+    let (tail, range) = (&divergence.tail, divergence.tail.range);
+    let path = writes::printable(&tail.path);
+    let mut lines = vec![
+        format!(
+            "divergence {} of {} in {} is {}",
+            divergence.id, tail.node, tail.shard.name, tail.state
+        ),
+        format!(
+            "found:    {}",
+            or_dash(quorate_times::format_timestamp(divergence.found_at.0))
+        ),
+        format!(
+            "tenures:  token {}, replaced by token {}",
+            range.end.token, range.successor
+        ),
+        match range.fork.token.0 {
+            0 => format!("range:    from an unknown position to {}", range.end),
+            _ => format!("range:    from {} to {}", range.fork, range.end),
+        },
+    ];
+    lines.push(match tail.state {
+        TailState::Unsaved => {
+            "the replica does not resync until the writes are saved, or you discard them".into()
+        }
+        TailState::Snapshot => format!(
+            "its backlog lacked the writes, so all its data is kept in {path}/{SNAPSHOT_FILE}"
+        ),
+        _ => format!("writes:   {}\nfiles:    {path}", tail.counts),
+    });
+    lines.extend(
+        divergence
+            .order
+            .map(|(order, _)| format!("order:    {}, not finished", word(&order))),
+    );
+    lines.extend(
+        tail.problem
+            .as_ref()
+            .map(|it| format!("problem:  {}", writes::printable(it))),
+    );
+    lines.join("\n")
+}

@@ -1,0 +1,255 @@
+//! Diverged writes of real Redis servers, and of the example store.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use crate::harness::{Said, eventually, quorate, run};
+use crate::redis_set::{Set, has_redis, module};
+
+const RULES: &str =
+    "rule = [{ keys = 'stock:*', merge = 'add', min = 0 }, { keys = 'n:*', merge = 'add' },
+    { keys = 'tags', merge = 'union' }, { keys = 'best:*', merge = 'max' },
+    { keys = 'user:*', merge = 'unchanged' }, { keys = 'cache', merge = 'discard' }]";
+const CHECK: &str =
+    "if redis.call('EXISTS', 'closed:' .. changes[1].key) == 1 then return 'closed *' end";
+
+fn start(redis: &str, agent: &str) -> Set {
+    let mut set = Set::prepare(3);
+    for (n, node) in set.nodes.iter().enumerate() {
+        std::fs::write(node.home.join("rules.toml"), RULES).unwrap();
+        std::fs::write(node.home.join("check.lua"), CHECK).unwrap();
+        set.configure_redis(n, &(module() + redis));
+        let files = "merge_rules = 'rules.toml'\nredis.merge_check = 'check.lua'";
+        set.configure_agent(
+            n,
+            "",
+            &format!(
+                "{agent}\n{files}\nredis.address = '127.0.0.1:{}'",
+                node.port
+            ),
+        );
+    }
+    set.cluster.run(&["audit", "on"]).ok();
+    set.create();
+    set.wait_well();
+    set
+}
+
+/// Runs commands on one connection. Semicolons separate them.
+fn commands(set: &Set, n: usize, text: &str) -> String {
+    let path = set.nodes[n].home.join("commands");
+    std::fs::write(&path, text.replace(';', "\n") + "\n").unwrap();
+    let mut cli = std::process::Command::new("redis-cli");
+    cli.args(["-p", &set.nodes[n].port.to_string()])
+        .stdin(std::fs::File::open(path).unwrap());
+    String::from_utf8_lossy(&cli.output().unwrap().stdout)
+        .trim()
+        .replace('\n', " ")
+}
+
+/// The primary takes writes that no replica gets, and its agent dies. Returns it and its successor.
+pub(crate) fn diverge(set: &mut Set, tail: &str) -> (usize, usize) {
+    let old = set.wait_well();
+    commands(
+        set,
+        old,
+        "acl setuser default -psync -sync; client kill type replica",
+    );
+    commands(set, old, tail);
+    set.nodes[old].agent = None;
+    let new = set.wait_primary(old);
+    commands(set, old, "acl setuser default +@all");
+    (old, new)
+}
+
+fn divergence(set: &Set, words: &[&str]) -> Said {
+    run(set.cluster.quorate(&["divergence"]).args(words))
+}
+
+pub(crate) fn wait_state(set: &Set, id: &str, state: &str) -> Value {
+    eventually(state, || {
+        let shown: Value =
+            serde_json::from_str(&divergence(set, &["show", id, "-o", "json"]).out).ok()?;
+        (shown["tail"]["state"] == state).then(|| shown["tail"].clone())
+    })
+}
+
+#[test]
+fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
+    if !has_redis() {
+        return;
+    }
+    let tail = [
+        ("select 3; incrby n:three 2; select 0", "merged"),
+        ("decrby stock:a 2", "merged"),
+        ("multi; incr n:orders; decrby stock:a 2; exec", "held"),
+        ("incr n:orders", "held"),
+        ("hincrby n:hash f 5", "merged"),
+        ("expire n:hash 1000", "merged"),
+        ("zincrby n:zset 1.5 m", "merged"),
+        ("incr n:text", "held"),
+        ("incr n:checked", "held"),
+        ("set n:reset 1", "held"),
+        ("sadd tags \"\\xff*\" b", "merged"),
+        ("set best:a 9", "merged"),
+        ("zadd best:z gt 3 m", "superseded"),
+        ("set user:1 secret ex 1000", "merged"),
+        ("set user:2 old", "held"),
+        ("set cache 1", "discarded"),
+        ("set other \"\\x1b[2J\"", "held"),
+        ("del user:3", "merged"),
+        ("append user:1 !", "merged"),
+        ("rename user:4 user:5", "held"),
+        ("append user:5 !", "held"),
+    ];
+    let mut set = start("", "");
+    commands(
+        &set,
+        0,
+        "mset stock:a 5 user:3 x user:4 y; select 3; set n:three 1; wait 2 10000",
+    );
+    let (old, new) = diverge(&mut set, &tail.map(|it| it.0).join(";"));
+    commands(
+        &set,
+        new,
+        "decrby stock:a 2; mset n:text 1.0 closed:n:checked 1 best:a 4 user:2 new; sadd tags c; zadd best:z 8 m",
+    );
+    set.spawn_agent(old);
+    set.wait_well();
+    let path = wait_state(&set, "1", "saved")["path"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    assert_eq!(
+        std::fs::metadata(format!("{path}/writes.jsonl"))
+            .unwrap()
+            .permissions()
+            .mode()
+            & 0o777,
+        0o600
+    );
+    let status = set.cluster.run(&["status"]);
+    assert!((status.out + &status.err).contains("1 divergence is open"));
+    let rules = set.nodes[old].home.join("rules.toml");
+    std::fs::write(&rules, "\nrule = 1").unwrap();
+    divergence(&set, &["merge", "1"]).fails(1, "line 2");
+    std::fs::write(&rules, RULES).unwrap();
+
+    let counts = "10 merged, 1 superseded, 1 discarded, 9 held";
+    let preview = divergence(&set, &["merge", "1", "--dry-run"]).ok();
+    assert!(
+        preview.contains(counts) && preview.contains("closed *") && !preview.contains('\x1b'),
+        "{preview}"
+    );
+    assert_eq!(commands(&set, new, "get stock:a; keys quorate:*"), "3");
+    for _ in 0..2 {
+        // As if the agent had died before it stored the outcomes.
+        std::fs::write(
+            format!("{path}/outcomes.jsonl"),
+            "{\"outcome\":\"held\"}\n".repeat(tail.len()),
+        )
+        .unwrap();
+        let merged = divergence(&set, &["merge", "1"]).ok();
+        assert!(merged.contains(counts), "{merged}");
+    }
+    let reads = "mget stock:a best:a user:1 user:2; exists n:orders cache user:3; scard tags; hget n:hash f; zscore n:zset m; select 3; get n:three";
+    assert_eq!(commands(&set, new, reads), "1 9 secret! new 0 3 5 1.5 OK 3");
+    for ttl in commands(&set, new, "ttl user:1; ttl n:hash").split(' ') {
+        assert!((1..=1000).contains(&ttl.parse::<i32>().unwrap()));
+    }
+    let lines: Vec<Value> = divergence(&set, &["export", "1"])
+        .ok()
+        .lines()
+        .map(|it| it.parse().unwrap())
+        .collect();
+    assert_eq!(
+        Vec::from_iter(lines.iter().map(|it| it["outcome"].as_str().unwrap())),
+        tail.map(|it| it.1)
+    );
+    assert_eq!(
+        lines[10]["changes"][0]["command"][2],
+        json!({ "base64": "/yo=" })
+    );
+
+    commands(&set, new, "incr stock:a");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("12 merged"));
+    assert!(
+        divergence(&set, &["discard", "1"])
+            .ok()
+            .contains("8 discarded, 0 held")
+    );
+    divergence(&set, &["merge", "1"]).fails(4, "resolved");
+    let audit = set.cluster.run(&["audit", "all"]).ok();
+    assert!(
+        audit.contains(counts) && !audit.contains("secret"),
+        "{audit}"
+    );
+    std::fs::write(format!("{path}/writes.jsonl"), "").unwrap();
+    divergence(&set, &["export", "--directory", &path]).fails(1, "damaged");
+}
+
+#[test]
+fn overflowed_backlog_leaves_a_snapshot_and_a_full_store_keeps_the_replica_parked() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start(
+        "repl-backlog-size 16kb\nrdbcompression no\n",
+        "tail_limit_mib = 1",
+    );
+    let fill = |count| {
+        format!(
+            "eval \"for i = 1, {count} do redis.call('set', 'k' .. i, string.rep('x', 1000)) end\" 0; set last 1"
+        )
+    };
+    let (old, _) = diverge(&mut set, &fill(200));
+    set.spawn_agent(old);
+    let path = wait_state(&set, "1", "snapshot")["path"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    let checked = run(std::process::Command::new("redis-check-rdb").arg(path + "/snapshot.rdb"));
+    assert!(
+        checked.code == 0 && checked.out.contains("201 keys read"),
+        "{checked:?}"
+    );
+    divergence(&set, &["merge", "1"]).fails(4, "snapshot");
+
+    let (old, new) = diverge(&mut set, &fill(2_000));
+    set.spawn_agent(old);
+    assert!(
+        wait_state(&set, "2", "unsaved")["problem"]
+            .to_string()
+            .contains("1 MiB")
+    );
+    // It still votes, and does not win.
+    set.write(new, "later");
+    set.nodes[new].redis.as_ref().unwrap().signal(Signal::KILL);
+    assert_ne!(set.wait_primary(new), old);
+    assert_eq!(set.redis(old, &["get", "last"]), "1");
+    set.start_redis(new);
+    divergence(&set, &["discard", "2"]).ok();
+    set.wait_well();
+}
+
+#[test]
+fn merges_that_a_failover_interrupts_keep_the_books() {
+    if has_redis() {
+        let said = run(quorate().args(["demo", "redis", "--partitions", "3"]));
+        assert!(
+            said.code == 0 && said.out.contains("3 partitions"),
+            "{said:?}"
+        );
+    }
+}
+
+#[test]
+fn example_store_merges_through_the_sdk() {
+    let said = run(quorate().args(["demo", "store", "--shop"])).ok();
+    assert!(
+        said.contains("56 merged") && said.contains("order 26: -1 would be below"),
+        "{said}"
+    );
+}

@@ -1,0 +1,175 @@
+//! The files in a tail's directory (docs/divergence.md#saved-tails).
+
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, BufWriter, Lines};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use quorate_merge::{Verdict, Write};
+use quorate_types::{DataPosition, TailReport};
+use serde::{Deserialize, Serialize};
+
+use super::refusal;
+
+/// The file of a tail that is saved as a snapshot.
+pub const SNAPSHOT_FILE: &str = "snapshot.rdb";
+pub(super) const WRITES_FILE: &str = "writes.jsonl";
+/// Written last, so a directory without it is an unfinished attempt.
+pub(super) const MANIFEST_FILE: &str = "tail.json";
+
+/// Which verdicts to read. Their files have a line for each write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listing {
+    /// Those of the last complete merge.
+    Outcomes,
+    /// Those of the last dry run.
+    Preview,
+}
+
+impl Listing {
+    pub(super) fn file(self) -> &'static str {
+        match self {
+            Self::Outcomes => "outcomes.jsonl",
+            Self::Preview => "preview.jsonl",
+        }
+    }
+}
+
+/// What a node knows about a tail.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    pub(super) report: TailReport,
+    /// The CRC-32C of its writes.
+    pub(super) checksum: u32,
+    /// Its last position in each tenure, beginning with the fork's.
+    pub(super) tenures: Vec<DataPosition>,
+    /// The leader's history up to the tail's end, once that is final.
+    pub(super) history: Option<Vec<DataPosition>>,
+    /// Whether a merge was completed, so that no automatic one is due.
+    pub(super) is_merged: bool,
+    /// Whether the servers know that it is closed, so that it may be deleted.
+    pub(super) is_finished: bool,
+}
+
+impl Manifest {
+    pub(super) fn read(directory: &Path) -> io::Result<Self> {
+        Ok(serde_json::from_slice(&fs::read(
+            directory.join(MANIFEST_FILE),
+        )?)?)
+    }
+
+    pub(super) fn write(&self, directory: &Path) -> io::Result<()> {
+        let mut file = NewFile::create(directory.join(MANIFEST_FILE))?;
+        file.append(&line_of(self)?)?;
+        file.commit()
+    }
+}
+
+pub(super) fn line_of(value: &impl Serialize) -> io::Result<Vec<u8>> {
+    let mut line = serde_json::to_vec(value)?;
+    line.push(b'\n');
+    Ok(line)
+}
+
+/// A private file that appears whole or not at all.
+pub(super) struct NewFile {
+    path: PathBuf,
+    file: BufWriter<File>,
+}
+
+impl NewFile {
+    pub(super) fn create(path: PathBuf) -> io::Result<Self> {
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o600)
+            .open(path.with_extension("new"))?;
+        Ok(Self {
+            path,
+            file: BufWriter::new(file),
+        })
+    }
+
+    pub(super) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        io::Write::write_all(&mut self.file, bytes)
+    }
+
+    pub(super) fn commit(mut self) -> io::Result<()> {
+        io::Write::flush(&mut self.file)?;
+        self.file.get_ref().sync_all()?;
+        fs::rename(self.path.with_extension("new"), &self.path)?;
+        File::open(self.path.parent().expect("it has a name"))?.sync_all()
+    }
+}
+
+impl Drop for NewFile {
+    fn drop(&mut self) {
+        // It is gone after a commit.
+        let _ = fs::remove_file(self.path.with_extension("new"));
+    }
+}
+
+/// Reads a saved tail's writes with their verdicts.
+#[derive(Debug)]
+pub struct TailReader {
+    report: TailReport,
+    writes: Lines<BufReader<File>>,
+    verdicts: Option<Lines<BufReader<File>>>,
+}
+
+fn damaged() -> io::Error {
+    refusal("a file of the tail is damaged")
+}
+
+impl TailReader {
+    /// Opens a tail's directory, and verifies its checksum.
+    ///
+    /// # Errors
+    /// A file is missing, unreadable or damaged.
+    pub fn open(directory: &Path, listing: Listing) -> io::Result<Self> {
+        let manifest = Manifest::read(directory)?;
+        let open = |name| File::open(directory.join(name)).map(BufReader::new);
+        let mut summed = crc32c::Crc32cReader::new(open(WRITES_FILE)?);
+        io::copy(&mut summed, &mut io::sink())?;
+        if summed.crc32c() != manifest.checksum {
+            return Err(damaged());
+        }
+        let verdicts = match open(listing.file()) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !manifest.is_merged => None,
+            opened => Some(opened?.lines()),
+        };
+        Ok(Self {
+            report: manifest.report,
+            writes: open(WRITES_FILE)?.lines(),
+            verdicts,
+        })
+    }
+
+    /// Which tail this is.
+    #[must_use]
+    pub fn report(&self) -> &TailReport {
+        &self.report
+    }
+
+    /// A parser's error could quote the data.
+    fn parse(&mut self, line: &str) -> Option<(Write, Verdict)> {
+        let verdict = match &mut self.verdicts {
+            Some(lines) => serde_json::from_str(&lines.next()?.ok()?).ok()?,
+            None => Verdict::default(),
+        };
+        Some((serde_json::from_str(line).ok()?, verdict))
+    }
+}
+
+impl Iterator for TailReader {
+    type Item = io::Result<(Write, Verdict)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        Some(
+            self.writes
+                .next()?
+                .and_then(|line| self.parse(&line).ok_or_else(damaged)),
+        )
+    }
+}

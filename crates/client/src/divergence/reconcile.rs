@@ -1,0 +1,266 @@
+//! Reports a node's tails, and carries out the orders about them.
+
+use std::convert::Infallible;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use quorate_merge::{Merger, Rules};
+use quorate_types::{DataPosition, Divergence, DivergenceOrder, TailState, WriteCounts};
+
+use super::files::{Listing, Manifest, NewFile, TailReader, line_of};
+use super::tails::shortened;
+use super::{Scope, Service, Tails, Target, read_rules, refusal};
+use crate::{Client, Error};
+
+/// How often a node with open tails asks for orders, and repeats one that has failed.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+impl Tails {
+    /// Runs until it is dropped. `rules` is read anew for each merge. It calls the servers only
+    /// while a tail is open.
+    pub async fn reconcile(
+        &self,
+        client: &Client,
+        service: &impl Service,
+        rules: Option<&Path>,
+    ) -> Infallible {
+        let mut warned = None;
+        loop {
+            if self.unfinished().is_empty() {
+                self.added.notified().await;
+            }
+            let failure = self.reconcile_once(client, service, rules).await.err();
+            let before =
+                std::mem::replace(&mut warned, failure.as_ref().map(|it| it.kind().clone()));
+            if let Some(error) = failure.filter(|_| before != warned) {
+                tracing::warn!(%error, "cannot report a divergence; retrying");
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// The oldest first.
+    fn unfinished(&self) -> Vec<(PathBuf, Manifest)> {
+        let mut all: Vec<_> = self
+            .manifests()
+            .clone()
+            .into_iter()
+            .filter(|(_, it)| !it.is_finished)
+            .collect();
+        all.sort_by_key(|(_, it)| it.report.range.end);
+        all
+    }
+
+    async fn reconcile_once(
+        &self,
+        client: &Client,
+        service: &impl Service,
+        rules: Option<&Path>,
+    ) -> Result<(), Error> {
+        let (mut listed, mut result) = (client.divergences(Some(&self.node)).await?, Ok(()));
+        for (path, before) in self.unfinished() {
+            let known = listed
+                .iter()
+                .find(|it| it.tail.is_same_tail(&before.report));
+            let mut manifest = before.clone();
+            let has_worked = match known {
+                Some(known) => manifest.follow(&path, known, service, rules).await,
+                None => false,
+            };
+            self.store(&path, &before, &manifest);
+            if !manifest.is_finished && known.is_none_or(|it| it.tail != manifest.report) {
+                result = result.and(client.report_tail(&manifest.report).await.map(drop));
+            }
+            if has_worked {
+                // The other tails' orders may have changed meanwhile.
+                listed = client.divergences(Some(&self.node)).await?;
+            }
+        }
+        result
+    }
+
+    fn store(&self, path: &Path, before: &Manifest, after: &Manifest) {
+        // An unsaved tail may have been saved meanwhile.
+        match self.manifests().get_mut(path) {
+            Some(it) if it == before && before != after => it.clone_from(after),
+            _ => return,
+        }
+        // Losing this update only repeats work: the outcomes have their own file.
+        if let Err(error) = after
+            .write(path)
+            .or_else(|it| if path.exists() { Err(it) } else { Ok(()) })
+        {
+            tracing::warn!(path = %path.display(), %error, "cannot update a tail");
+        }
+    }
+}
+
+impl Manifest {
+    /// Acts on the servers' record. Returns whether it has tried an order.
+    async fn follow(
+        &mut self,
+        path: &Path,
+        known: &Divergence,
+        service: &impl Service,
+        rules: Option<&Path>,
+    ) -> bool {
+        if !known.tail.state.is_open() {
+            (self.report, self.is_finished) = (known.tail.clone(), true);
+            return false;
+        }
+        let pending = known
+            .order
+            .filter(|(_, revision)| *revision != self.report.answered);
+        if self.report.state != TailState::Saved {
+            if let Some((DivergenceOrder::Discard, revision)) =
+                pending.filter(|_| self.report.state.is_open())
+            {
+                (self.report.state, self.report.answered) = (TailState::Dropped, revision);
+            }
+            return false;
+        }
+        let settled = self.settle(service).await;
+        let rules = rules.map_or_else(|| Err(refusal("its node has no rules file")), read_rules);
+        let is_due =
+            !self.is_merged && settled.is_ok() && rules.as_ref().is_ok_and(Rules::is_automatic);
+        let Some((order, revision)) =
+            pending.or(is_due.then_some((DivergenceOrder::Merge, self.report.answered)))
+        else {
+            return false;
+        };
+        let passed = async {
+            let rules = if order == DivergenceOrder::Discard {
+                Rules::default()
+            } else {
+                rules?
+            };
+            settled?;
+            self.pass(path, order, rules, service).await
+        };
+        let passed = passed.await;
+        if !passed
+            .as_ref()
+            .is_err_and(|it| it.kind() != io::ErrorKind::InvalidInput)
+        {
+            self.report.answered = revision;
+        }
+        self.note_result(order, &passed);
+        true
+    }
+
+    fn note_result(&mut self, order: DivergenceOrder, result: &io::Result<WriteCounts>) {
+        let report = &mut self.report;
+        (report.preview, report.problem) = (None, None);
+        match result {
+            Err(error) => report.problem = Some(shortened(error)),
+            Ok(counts) if order == DivergenceOrder::DryRun => report.preview = Some(*counts),
+            Ok(counts) => {
+                (report.counts, self.is_merged) = (*counts, true);
+                if counts.held == 0 {
+                    report.state = TailState::Resolved;
+                }
+            }
+        }
+    }
+
+    /// Learns early which history has won, because a service may forget old tenures.
+    async fn settle(&mut self, service: &impl Service) -> io::Result<()> {
+        if self.history.is_none() {
+            let (mut history, end) = (
+                service.history(&self.report.shard).await?,
+                self.report.range.end,
+            );
+            if history.last().is_none_or(|it| it.token <= end.token) {
+                return Err(io::Error::other("no later leader is known yet"));
+            }
+            history.retain(|it| it.token <= end.token);
+            let older = history.partition_point(|it| it.token <= self.report.range.fork.token);
+            self.history = Some(history.split_off(older.saturating_sub(1)));
+        }
+        Ok(())
+    }
+
+    async fn pass<S: Service>(
+        &self,
+        path: &Path,
+        order: DivergenceOrder,
+        rules: Rules,
+        service: &S,
+    ) -> io::Result<WriteCounts> {
+        let (history, fork) = (
+            self.history.clone().unwrap_or_default(),
+            self.report.range.fork,
+        );
+        if order != DivergenceOrder::Discard
+            && history.first().is_none_or(|it| it.token > fork.token)
+        {
+            return Err(refusal(
+                "the leader's history is not known back to the fork, so it may have these writes already",
+            ));
+        }
+        let scope = Scope {
+            shard: self.report.shard.clone(),
+            fork: DataPosition::last_common(&self.tenures, &history).filter(|it| *it >= fork),
+            tenures: self.tenures.clone(),
+            is_dry_run: order == DivergenceOrder::DryRun,
+        };
+        let listing = if scope.is_dry_run {
+            Listing::Preview
+        } else {
+            Listing::Outcomes
+        };
+        let mut pass = Pass {
+            target: service.connect(scope).await?,
+            merger: Merger::new(rules, order, history),
+            verdicts: NewFile::create(path.join(listing.file()))
+                .map_err(|it| io::Error::other(format!("write the outcomes: {it}")))?,
+            counts: WriteCounts::default(),
+        };
+        for item in TailReader::open(path, Listing::Outcomes)
+            .map_err(|it| refusal(format!("read the tail: {it}")))?
+        {
+            let (write, known) = item?;
+            if !pass.merger.has_room(&write, S::Target::BATCH_CHANGES) {
+                pass.flush().await?;
+            }
+            let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+            pass.merger.push(write, known, now.as_millis() as u64);
+        }
+        pass.flush().await?;
+        if listing == Listing::Outcomes {
+            pass.target.replicated().await?;
+        }
+        pass.verdicts.commit()?;
+        Ok(pass.counts)
+    }
+}
+
+struct Pass<T> {
+    target: T,
+    merger: Merger,
+    verdicts: NewFile,
+    counts: WriteCounts,
+}
+
+impl<T: Target> Pass<T> {
+    async fn flush(&mut self) -> io::Result<()> {
+        let steps = self.merger.steps();
+        let verdicts = match steps {
+            [] => Vec::new(),
+            _ => self.target.apply(steps).await?,
+        };
+        if verdicts.len() != steps.len() {
+            return Err(refusal(format!(
+                "the leader gave {} verdicts for {} writes",
+                verdicts.len(),
+                steps.len()
+            )));
+        }
+        for verdict in self.merger.finish(verdicts) {
+            verdict.outcome.count(&mut self.counts);
+            self.verdicts.append(&line_of(&verdict)?)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,287 @@
+//! The list of divergences, and operators' orders about them (docs/divergence.md).
+//!
+//! Deliberately absent: the writes and the rules. Both stay on the node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_record::Subject;
+use quorate_text::{Message, Quantity};
+use quorate_types::{
+    Action, Divergence, DivergenceOrder, FeatureLevel, GroupName, Revision, TAIL_TEXT_BYTES_MAX,
+    TailReport, TailState, WallTime,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::access::owners::Name;
+use crate::access::permissions::Needs;
+use crate::command::{Envelope, Subcommand, validate};
+use crate::context::Context;
+use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::reply::{Outcome, Rejection};
+use crate::state::State;
+
+/// So many fit into one answer. The oldest closed one makes room for a new one.
+const DIVERGENCES_MAX: usize = 2_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DivergenceStore {
+    by_id: BTreeMap<u64, Arc<Divergence>>,
+}
+
+impl DivergenceStore {
+    fn report(&mut self, tail: &TailReport, at: WallTime) -> Result<(), Rejection> {
+        for text in tail.problem.iter().chain([&tail.path]) {
+            validate::at_most(Quantity::TailTextSize, text.len(), TAIL_TEXT_BYTES_MAX)?;
+        }
+        if let Some(known) = self
+            .by_id
+            .values_mut()
+            .find(|it| it.tail.is_same_tail(tail))
+        {
+            let known = Arc::make_mut(known);
+            // A node that has not heard of `Abandon` does not open it again.
+            if known.tail.state.is_open() || !tail.state.is_open() {
+                known
+                    .order
+                    .take_if(|it| it.1 == tail.answered || !tail.state.is_open());
+                known.tail = tail.clone();
+            }
+            return Ok(());
+        }
+        let id = self
+            .by_id
+            .keys()
+            .next_back()
+            .map_or(1, |it| it.saturating_add(1));
+        if self.by_id.len() >= DIVERGENCES_MAX {
+            let closed = self.by_id.iter().find(|(_, it)| !it.tail.state.is_open());
+            match closed.map(|(id, _)| *id) {
+                Some(closed) => drop(self.by_id.remove(&closed)),
+                None => validate::at_most(
+                    Quantity::OpenDivergences,
+                    self.by_id.len() + 1,
+                    DIVERGENCES_MAX,
+                )?,
+            }
+        }
+        self.by_id
+            .insert(id, Arc::new(Divergence::new(id, at, tail.clone())));
+        Ok(())
+    }
+
+    fn steer(
+        &mut self,
+        id: u64,
+        shard: &GroupName,
+        order: DivergenceOrder,
+        revision: Revision,
+    ) -> Result<(), Message> {
+        let found = self
+            .by_id
+            .get_mut(&id)
+            .filter(|it| it.tail.shard.name == *shard);
+        let found = Arc::make_mut(found.ok_or(Message::NoSuchDivergence)?);
+        let state = found.tail.state;
+        let needs_writes = matches!(order, DivergenceOrder::DryRun | DivergenceOrder::Merge);
+        if !state.is_open() || needs_writes && state != TailState::Saved {
+            return Err(Message::DivergenceIs { state });
+        }
+        match (order, found.order) {
+            (DivergenceOrder::Abandon, _) => {
+                (found.tail.state, found.order) = (TailState::Dropped, None);
+            }
+            (DivergenceOrder::DryRun, Some((pending, _))) if pending != order => {
+                return Err(Message::DivergenceIsBusy);
+            }
+            _ => found.order = Some((order, revision)),
+        }
+        Ok(())
+    }
+}
+
+/// A command about divergences. Positions are encoded: add variants at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DivergenceCommand {
+    /// Records a tail, or what has become of it.
+    Report(Box<TailReport>),
+    /// Gives the tail's node an order, in place of an unfinished one.
+    Steer {
+        /// The divergence.
+        id: u64,
+        /// Its shard, by which the caller's rights are checked.
+        shard: GroupName,
+        /// The order.
+        order: DivergenceOrder,
+    },
+}
+
+impl Subcommand for DivergenceCommand {
+    fn feature_level(&self) -> FeatureLevel {
+        FEATURE_LEVEL_OF_PLANNERS
+    }
+
+    fn needs(&self) -> Needs<'_> {
+        match self {
+            Self::Report(tail) => Needs::Right(Action::Contend, tail.shard.name.as_str()),
+            Self::Steer {
+                shard,
+                order: DivergenceOrder::DryRun | DivergenceOrder::Merge,
+                ..
+            } => Needs::Right(Action::Transfer, shard.as_str()),
+            // It gives up writes, as accepting a loss does.
+            Self::Steer { shard, .. } => Needs::Right(Action::ForcedTransfer, shard.as_str()),
+        }
+    }
+
+    fn audit(&self) -> Option<(Message, Vec<Subject>)> {
+        Some(match self.clone() {
+            Self::Report(tail) => {
+                let TailReport {
+                    shard,
+                    node,
+                    range,
+                    state,
+                    counts,
+                    ..
+                } = *tail;
+                let subjects = vec![
+                    Subject::Group(shard.name.clone()),
+                    Subject::Node(node.clone()),
+                ];
+                (
+                    Message::ReportTail {
+                        shard: shard.name,
+                        node,
+                        range: Box::new(range),
+                        state,
+                        counts: Box::new(counts),
+                    },
+                    subjects,
+                )
+            }
+            Self::Steer { id, shard, order } => {
+                let subjects = vec![Subject::Group(shard.clone())];
+                (Message::SteerDivergence { id, shard, order }, subjects)
+            }
+        })
+    }
+
+    fn size_bytes(&self) -> usize {
+        match self {
+            Self::Report(tail) => {
+                let problem = tail.problem.as_deref().unwrap_or_default();
+                let texts = [
+                    tail.shard.name.as_str(),
+                    tail.node.as_str(),
+                    &tail.path,
+                    problem,
+                ];
+                size_of::<TailReport>() + texts.map(str::len).iter().sum::<usize>()
+            }
+            Self::Steer { shard, .. } => 16 + shard.as_str().len(),
+        }
+    }
+
+    fn effort(&self, _: &State) -> usize {
+        1
+    }
+
+    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
+        match self {
+            Self::Report(tail) => {
+                state.check_owner(&Name::Node(tail.node.clone()), &envelope.principal)?;
+                Arc::make_mut(&mut state.divergences).report(tail, envelope.wall)?;
+            }
+            Self::Steer { id, shard, order } => {
+                let revision = state.revision().next();
+                let steered =
+                    Arc::make_mut(&mut state.divergences).steer(*id, shard, *order, revision);
+                steered.map_err(|why| Rejection::CannotSteerDivergence {
+                    id: *id,
+                    why: state.text(why),
+                })?;
+            }
+        }
+        cx.changed = true;
+        State::done()
+    }
+}
+
+impl State {
+    /// The open divergences and the latest closed ones, the oldest first.
+    pub fn divergences(&self) -> impl Iterator<Item = &Divergence> {
+        self.divergences.by_id.values().map(Arc::as_ref)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_types::{NodeName, ShardId, ShardKey, TailRange};
+
+    use super::*;
+
+    fn tail(end: usize) -> TailReport {
+        let shard = ShardKey {
+            name: GroupName::new("db/0000").unwrap(),
+            id: ShardId(1),
+        };
+        let mut tail = TailReport::new(shard, NodeName::new("n1").unwrap(), TailRange::default());
+        (tail.range.end.offset, tail.state) = (end as u64, TailState::Saved);
+        tail
+    }
+
+    #[test]
+    fn order_lasts_until_its_own_answer_and_an_abandoned_tail_stays_closed() {
+        let (mut store, mut tail) = (DivergenceStore::default(), tail(1));
+        let shard = tail.shard.name.clone();
+        store.report(&tail, WallTime(0)).unwrap();
+        store
+            .steer(1, &shard, DivergenceOrder::Merge, Revision(7))
+            .unwrap();
+        assert_eq!(
+            store.steer(1, &shard, DivergenceOrder::DryRun, Revision(8)),
+            Err(Message::DivergenceIsBusy)
+        );
+        let other = GroupName::new("other").unwrap();
+        assert_eq!(
+            store.steer(1, &other, DivergenceOrder::Abandon, Revision(8)),
+            Err(Message::NoSuchDivergence)
+        );
+        for (answered, is_pending) in [(6, true), (7, false)] {
+            tail.answered = Revision(answered);
+            store.report(&tail, WallTime(0)).unwrap();
+            assert_eq!(store.by_id[&1].order.is_some(), is_pending);
+        }
+        store
+            .steer(1, &shard, DivergenceOrder::Abandon, Revision(9))
+            .unwrap();
+        store.report(&tail, WallTime(0)).unwrap();
+        assert_eq!(
+            (store.by_id.len(), store.by_id[&1].tail.state),
+            (1, TailState::Dropped)
+        );
+    }
+
+    #[test]
+    fn only_closed_divergences_make_room() {
+        let mut store = DivergenceStore::default();
+        for end in 1..=DIVERGENCES_MAX {
+            store.report(&tail(end), WallTime(0)).unwrap();
+        }
+        assert!(store.report(&tail(0), WallTime(0)).is_err());
+        store
+            .steer(
+                5,
+                &tail(0).shard.name,
+                DivergenceOrder::Abandon,
+                Revision(1),
+            )
+            .unwrap();
+        store.report(&tail(0), WallTime(0)).unwrap();
+        assert_eq!(
+            (store.by_id.len(), store.by_id.get(&5)),
+            (DIVERGENCES_MAX, None)
+        );
+    }
+}

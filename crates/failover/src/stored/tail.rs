@@ -1,0 +1,122 @@
+//! Finds the writes of a copy that its leader's history lacks (docs/divergence.md).
+
+use quorate_types::{DataPosition, FencingToken, TailRange};
+use serde::{Deserialize, Serialize};
+
+use super::Stored;
+use crate::driver::{Log, Observation, Role, Tail};
+
+/// A copy's log from before its tail was read. Redis serves its backlog only as a primary, and that
+/// moment gives the same data a new history id. The copy must not lose its vote by it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Pin {
+    log: Log,
+    /// The id that the data has had since.
+    alias: Option<String>,
+    /// True until the order to follow or to lead: any new id is such an alias.
+    pub(super) is_open: bool,
+}
+
+impl Stored {
+    /// The last position of each tenure in the history that ends at `end`, the oldest first.
+    pub(crate) fn history(&self, end: DataPosition) -> Vec<DataPosition> {
+        let base = |later: &DataPosition| {
+            let lineage = self
+                .lineages
+                .iter()
+                .find(|it| it.fork.token == later.token)?;
+            lineage.fork.base.filter(|it| it.token < later.token)
+        };
+        let mut history: Vec<_> = std::iter::successors(Some(end), base).collect();
+        history.reverse();
+        history
+    }
+
+    /// What a copy would lose by following a tenure, unless that is saved.
+    pub(crate) fn unsaved_tail(&self, log: &Log, token: FencingToken) -> Option<Tail> {
+        let (copy, own) = (self.copy.as_ref()?, self.exact_position(log));
+        if own.is_some_and(|it| it.token >= token || it.token == FencingToken::ZERO) {
+            return None;
+        }
+        let theirs = self.history(DataPosition { token, offset: 0 });
+        let tenures = own.map(|it| self.history(it)).unwrap_or_default();
+        let fork = DataPosition::last_common(&tenures, &theirs);
+        let has_diverged = match (fork, log) {
+            // Without a backlog, a primary's writes do not raise its offset.
+            (
+                Some(_),
+                Log::History {
+                    has_backlog: false, ..
+                },
+            ) if copy.fork.is_some() => true,
+            (Some(_), _) => own > fork,
+            (None, Log::History { offset: None, .. } | Log::History { is_empty: true, .. }) => {
+                false
+            }
+            // Nothing can be compared, as after a restart from an append-only file. Only a former
+            // primary is likely to have writes of its own.
+            (None, _) => self.led > FencingToken::ZERO && self.led >= self.joined,
+        };
+        let end = own.unwrap_or(DataPosition {
+            token: self.led,
+            offset: 0,
+        });
+        let successor = theirs
+            .iter()
+            .find(|it| it.token > fork.unwrap_or(end).token)?
+            .token;
+        let range = TailRange {
+            fork: fork.unwrap_or_default(),
+            end,
+            successor,
+        };
+        let is_saved = copy
+            .saved
+            .is_some_and(|it| it.end == end && it.fork <= range.fork);
+        (has_diverged && !is_saved).then_some(Tail {
+            shard: self.shard?,
+            range,
+            tenures,
+        })
+    }
+
+    /// Call it before the driver is told to save a tail.
+    pub(crate) fn begin_saving(&mut self, log: &Log) {
+        let pin = &mut self.copy.as_mut().expect("a log was observed").pin;
+        let alias = pin.take().and_then(|it| it.alias);
+        *pin = Some(Pin {
+            log: log.clone(),
+            alias,
+            is_open: true,
+        });
+    }
+
+    pub(crate) fn note_saved(&mut self, range: TailRange) {
+        if let Some(copy) = &mut self.copy {
+            copy.saved = Some(range);
+        }
+    }
+
+    /// Gives an observation the log that its data had before the tail was read.
+    pub(crate) fn resolve_alias(&mut self, seen: &mut Observation) {
+        let copy = self.copy.as_mut().filter(|it| it.run == seen.run);
+        let (
+            Some(pin),
+            Log::History {
+                id,
+                offset: Some(_),
+                ..
+            },
+        ) = (copy.and_then(|it| it.pin.as_mut()), &seen.log)
+        else {
+            return;
+        };
+        pin.is_open &= !matches!(seen.role, Role::Following { .. });
+        if pin.is_open && !matches!(&pin.log, Log::History { id: own, .. } if own == id) {
+            pin.alias = Some(id.clone());
+        }
+        if pin.alias.as_ref() == Some(id) {
+            seen.log = pin.log.clone();
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! A log's tail as the SDK takes it, and merged writes as the log stores them.
+
+use std::io;
+
+use quorate_client::divergence::{self, Effect, Found, Outcome, Scope, Step, Verdict, Write};
+use quorate_client::{DataPosition, ShardKey};
+
+use super::{Change, Entry, Log, decode, encode};
+
+impl Log {
+    /// The last position of each tenure.
+    pub(crate) fn history(&self) -> Vec<DataPosition> {
+        let tenures = self.entries.chunk_by(|a, b| a.at.token == b.at.token);
+        let ends = tenures.filter_map(|it| Some(it.last()?.at));
+        [DataPosition::default()].into_iter().chain(ends).collect()
+    }
+
+    /// The position of the last entry up to `at`.
+    pub(crate) fn last_until(&self, at: DataPosition) -> DataPosition {
+        self.entries
+            .iter()
+            .map(|it| it.at)
+            .rfind(|it| *it <= at)
+            .unwrap_or_default()
+    }
+
+    /// The writes after a fork that clients were told of before they were replicated.
+    pub(crate) fn tail(&self, fork: DataPosition) -> impl Iterator<Item = Write> {
+        self.entries
+            .iter()
+            .filter(move |it| it.at > fork)
+            .filter_map(write_of)
+    }
+
+    /// Decides a diverged write as the leader of `shard`. One entry has the result and its outcome.
+    pub(crate) fn merge(
+        &mut self,
+        shard: &ShardKey,
+        step: &Step,
+        scope: &Scope,
+    ) -> io::Result<Verdict> {
+        let (key, origin) = (step.key.text().into_owned(), step.position);
+        if let Some(outcome) = self.ledger.get(&(key.clone(), origin)) {
+            return Ok(Verdict::new(*outcome, ""));
+        }
+        let is_unchanged = |fork| {
+            self.last_writes.get(&key).is_none_or(|(at, origin)| {
+                *at <= fork || origin.is_some_and(|it| scope.contains(it))
+            })
+        };
+        let found = Found {
+            number: self
+                .keys
+                .get(&key)
+                .map(|it| decode(it, self.format).parse().unwrap_or(f64::NAN)),
+            // Positions of two shards cannot be compared.
+            is_unchanged: scope
+                .fork
+                .filter(|_| *shard == scope.shard)
+                .map(is_unchanged),
+        };
+        let verdict = step.decide(|_| found, crate::merge::check);
+        let outcome = verdict.outcome;
+        if outcome == Outcome::Held || scope.is_dry_run {
+            return Ok(verdict);
+        }
+        let edit = step.edits().first().filter(|_| outcome == Outcome::Merged);
+        let value = edit.and_then(|it| match it.change.effect {
+            Effect::Add(_) if let Some(sum) = verdict.values[0] => Some(sum.to_string()),
+            Effect::Add(_) => self.sum(&key, it.change.command.get(2)?.text().parse().ok()?),
+            _ => Some(it.change.command.get(2)?.text().into_owned()),
+        });
+        let value = value.map(|it| encode(&it, self.format));
+        self.write(
+            self.whole.token,
+            vec![Change::Merged {
+                key,
+                value,
+                origin,
+                outcome,
+            }],
+        )?;
+        Ok(verdict)
+    }
+}
+
+fn write_of(entry: &Entry) -> Option<Write> {
+    let (key, command, is_merge) = match &entry.change {
+        Change::Put { key, command, .. } if !command.is_empty() => (key, command.as_slice(), false),
+        Change::Merged {
+            key,
+            value: Some(_),
+            ..
+        } => (key, [].as_slice(), true),
+        _ => return None,
+    };
+    let number = command
+        .get(2)
+        .and_then(|it| it.parse::<f64>().ok())
+        .filter(|it| it.is_finite());
+    let effect = match number {
+        Some(amount) if command[0] == "add" => Effect::Add(amount),
+        number => number.map_or(Effect::Other, Effect::Assign),
+    };
+    let words = command.iter().map(|it| it.as_str().into()).collect();
+    let mut write = Write::new(
+        entry.at,
+        vec![divergence::Change::new(key.as_str().into(), effect, words)],
+    );
+    write.is_merge = is_merge;
+    Some(write)
+}
