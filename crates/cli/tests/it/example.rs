@@ -11,7 +11,14 @@ use crate::harness::{Cluster, Process, eventually, quorate, run};
 fn node() -> PathBuf {
     let debug = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap();
     let target = debug.parent().unwrap();
-    let built = Command::new(env!("CARGO"))
+    let mut cargo = Command::new(env!("CARGO"));
+    // `ring` watches these, so it and all that uses it would be compiled again.
+    for (name, _) in std::env::vars()
+        .filter(|(it, _)| it.starts_with("CARGO_PKG_") || it.starts_with("CARGO_MANIFEST_"))
+    {
+        cargo.env_remove(name);
+    }
+    let built = cargo
         // Same packages as `cargo test --workspace`. Another choice would compile the network
         // crates again.
         .args(["build", "--workspace", "--example", "node"])
