@@ -341,12 +341,8 @@ impl Admission {
     /// Waits until a watch may read old changes. It cannot be refused, so it lines up again, behind
     /// those that can still finish in time.
     pub(crate) async fn admit_catch_up(&self, user: &Principal) -> Seat {
-        let (since, timeout) = (Instant::now(), ORIGIN.try_get().unwrap_or_default().timeout);
         loop {
-            // Its client would probably leave in the middle, so it takes only a seat that is free.
-            let is_late = timeout.is_some_and(|it| (it / 2..it).contains(&since.elapsed()));
             if self.may_catch_up()
-                && !(is_late && self.shares[Class::CatchUps as usize].lock().waiting() > 0)
                 && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
             {
                 return seat;

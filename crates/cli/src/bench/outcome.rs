@@ -42,8 +42,11 @@ impl Samples {
         self.took.is_empty()
     }
 
-    /// The time within which this part of the operations was answered.
+    /// The time within which this part of the operations was answered; NaN if none was.
     pub(super) fn percentile_ms(&mut self, part: f64) -> f64 {
+        if self.is_empty() {
+            return f64::NAN;
+        }
         let at = ((self.took.len() - 1) as f64 * part) as usize;
         milliseconds(*self.took.select_nth_unstable(at).1)
     }
@@ -143,7 +146,6 @@ impl Outcome {
         after: &Usage,
     ) -> Self {
         let count = samples.took.len();
-        assert!(count > 0, "something was answered");
         let each = |time: Duration| time.as_secs_f64() * 1e6 / count as f64;
         Self {
             case,
