@@ -13,7 +13,7 @@ use crate::write::{Change, Effect, Write};
 /// A larger write would stall the leader's other clients.
 const CHANGES_MAX: usize = 1_000;
 const WRITE_BYTES_MAX: usize = 16 << 20;
-const BATCH_BYTES: usize = 64 << 10;
+const BATCH_BYTES: usize = 1 << 20;
 /// How many numbers a dry run remembers.
 const ASSUMED_MAX: usize = 100_000;
 
@@ -77,7 +77,9 @@ impl Merger {
             .history
             .iter()
             .any(|it| it.token == position.token && *it >= position);
-        if !has_survived && (write.is_merge || known.outcome == Outcome::Discarded) {
+        if !has_survived
+            && (write.is_merge || matches!(known.outcome, Outcome::Discarded | Outcome::Superseded))
+        {
             // Later writes cannot be repeated on a key that lacks this one.
             for change in &write.changes {
                 if self
@@ -111,7 +113,7 @@ impl Merger {
                 .map(|it| it.key.clone())
                 .unwrap_or_default(),
         );
-        self.batch_bytes += write.size_bytes();
+        self.batch_bytes += write.cost_bytes();
         let plan = match self.is_discarded(&write, now_ms) {
             Ok(true) => Plan::Discard,
             Ok(false) => Plan::Apply(write.changes.into_iter().map(|it| self.edit(it)).collect()),
@@ -137,13 +139,13 @@ impl Merger {
             discards += usize::from(self.strategy(change, now_ms)? == Strategy::Discard);
         }
         if write.changes.iter().any(|it| self.held.contains(it)) {
-            return Err("an earlier write to its key is held");
+            return Err("an earlier write to its key is not merged");
         }
         match discards {
             _ if discards == write.changes.len() => Ok(true),
             1.. => Err("the rules discard only a part of this transaction"),
-            _ if write.changes.len() > CHANGES_MAX || write.size_bytes() > WRITE_BYTES_MAX => {
-                Err("it has more than 1,000 changes or 16 MiB")
+            _ if write.changes.len() > CHANGES_MAX || write.cost_bytes() > WRITE_BYTES_MAX => {
+                Err("it is too large to be merged in one step")
             }
             _ => Ok(false),
         }
@@ -151,7 +153,7 @@ impl Merger {
 
     fn strategy(&self, change: &Change, now_ms: u64) -> Result<Strategy, &'static str> {
         if matches!(change.effect, Effect::Unknown | Effect::Everything) {
-            return Err("its keys, their database or their expiry times are not known");
+            return Err("no rule can merge this command, or its database is not known");
         }
         let rule = self.rules.find(change).ok_or("no rule matches its key")?;
         let fits = match (rule.merge, change.effect) {
@@ -198,11 +200,15 @@ impl Merger {
     /// If a verdict is missing.
     pub fn finish(&mut self, mut verdicts: Vec<Verdict>) -> Vec<Verdict> {
         for (step, verdict) in self.steps.drain(..).zip(&mut verdicts) {
-            if verdict.outcome == Outcome::Held {
-                step.edits()
-                    .iter()
-                    .for_each(|it| self.held.insert(&it.change));
-            }
+            // Another node's copy of the tail may have discarded it.
+            let blocks = |it: &&Edit| {
+                verdict.outcome == Outcome::Held
+                    || verdict.outcome != Outcome::Merged && it.merge == Strategy::Unchanged
+            };
+            step.edits()
+                .iter()
+                .filter(blocks)
+                .for_each(|it| self.held.insert(&it.change));
             for (edit, value) in step.edits().iter().zip(std::mem::take(&mut verdict.values)) {
                 let has_room = edit.assumed.is_some() || self.assumed.len() < ASSUMED_MAX;
                 if let Some(value) =
@@ -230,6 +236,23 @@ mod tests {
     const RULES: &str =
         "rule = [{ keys = 'stock:*', merge = 'add', min = 0 }, { keys = 'best', merge = 'max' },
         { keys = 'cache', merge = 'discard' }, { keys = 'user:*', merge = 'unchanged' }]";
+
+    #[test]
+    fn write_that_another_copy_has_discarded_holds_those_that_build_on_it() {
+        let mut merger = Merger::new(
+            Rules::parse(RULES.as_bytes()).unwrap(),
+            DivergenceOrder::Merge,
+            Vec::new(),
+        );
+        let write = Write::new(
+            DataPosition::default(),
+            vec![Change::new("user:1".into(), Effect::Other, Vec::new())],
+        );
+        merger.push(write.clone(), Verdict::default(), 0);
+        merger.finish(vec![Verdict::new(Outcome::Discarded, "")]);
+        merger.push(write, Verdict::default(), 0);
+        assert!(matches!(merger.steps()[0].plan, Plan::Hold(_)));
+    }
 
     #[test]
     fn dry_run_follows_rules_bounds_and_held_keys() {

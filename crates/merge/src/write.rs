@@ -53,15 +53,23 @@ impl Blob {
     }
 }
 
+/// Readers of JSON round a large number that has a fraction, even `.0`.
+fn exactly<S: serde::Serializer>(number: &f64, to: S) -> Result<S::Ok, S::Error> {
+    match *number as i64 {
+        whole if whole as f64 == *number => to.serialize_i64(whole),
+        _ => to.serialize_f64(*number),
+    }
+}
+
 /// What a change does, as far as the rules care.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Effect {
     /// Adds to a number.
-    Add(f64),
+    Add(#[serde(serialize_with = "exactly")] f64),
     /// Stores a number.
-    Assign(f64),
+    Assign(#[serde(serialize_with = "exactly")] f64),
     /// Adds members to a set.
     Insert,
     /// Gives the key an expiry time.
@@ -89,6 +97,7 @@ pub struct Change {
     /// What it does.
     pub effect: Effect,
     /// When the key expires in the diverged copy, since the Unix epoch; 0 if it is gone there.
+    /// From then on the write is held.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at_ms: Option<u64>,
     /// The change in the service's own words.
@@ -134,11 +143,12 @@ impl Write {
         }
     }
 
-    pub(crate) fn size_bytes(&self) -> usize {
+    /// A word costs a leader about as much as a kilobyte of its content.
+    pub(crate) fn cost_bytes(&self) -> usize {
         self.changes
             .iter()
             .flat_map(|it| &it.command)
-            .map(|it| it.0.len())
+            .map(|it| it.0.len().max(1 << 10))
             .sum()
     }
 }

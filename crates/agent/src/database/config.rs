@@ -39,7 +39,7 @@ pub(crate) struct RedisConfig {
     user: Option<String>,
     password: Option<String>,
     tls: Option<TlsFiles>,
-    merge_check: Option<PathBuf>,
+    pub(crate) merge_check: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, PartialEq, Deserialize)]

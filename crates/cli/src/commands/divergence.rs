@@ -128,6 +128,15 @@ pub(crate) async fn steer(
     let (code, why) = match (&last.tail.problem, last.tail.answered == revision) {
         _ if order == DivergenceOrder::Abandon => return Ok(last),
         (None, true) => return Ok(last),
+        // A merge that was under way has left nothing to do.
+        (None, false)
+            if order == DivergenceOrder::Merge
+                && last.tail.state == TailState::Resolved
+                && last.tail.answered < revision
+                && divergence.order.is_none_or(|it| it.0 == order) =>
+        {
+            return Ok(last);
+        }
         (Some(why), true) => (Code::Failed, writes::printable(why)),
         (_, false) => (
             Code::Unknown,
@@ -162,13 +171,11 @@ impl DivergenceArgs {
                 } else {
                     DivergenceOrder::Merge
                 };
-                let done = steer(
-                    &client,
-                    &find(&client, ordered.id).await?,
-                    order,
-                    ordered.wait,
-                )
-                .await?;
+                let mut done = find(&client, ordered.id).await?;
+                // Scripts may repeat the command.
+                if done.tail.state != TailState::Resolved {
+                    done = steer(&client, &done, order, ordered.wait).await?;
+                }
                 let text = match done.tail.preview {
                     Some(counts) => format!(
                         "a merge would end with {counts}{}",

@@ -50,7 +50,7 @@ fn commands(set: &Set, n: usize, text: &str) -> String {
 }
 
 /// The primary takes writes that no replica gets, and its agent dies. Returns it and its successor.
-pub(crate) fn diverge(set: &mut Set, tail: &str) -> (usize, usize) {
+fn diverge(set: &mut Set, tail: &str) -> (usize, usize) {
     let old = set.wait_well();
     commands(
         set,
@@ -68,7 +68,7 @@ fn divergence(set: &Set, words: &[&str]) -> Said {
     run(set.cluster.quorate(&["divergence"]).args(words))
 }
 
-pub(crate) fn wait_state(set: &Set, id: &str, state: &str) -> Value {
+fn wait_state(set: &Set, id: &str, state: &str) -> Value {
     eventually(state, || {
         let shown: Value =
             serde_json::from_str(&divergence(set, &["show", id, "-o", "json"]).out).ok()?;
@@ -103,6 +103,11 @@ fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
         ("append user:1 !", "merged"),
         ("rename user:4 user:5", "held"),
         ("append user:5 !", "held"),
+        ("multi; expire user:1 5000; incr nobodys; exec", "held"),
+        (
+            "multi; incr n:x; xadd user:log maxlen ~ 9 limit 9 * a b; exec",
+            "held",
+        ),
     ];
     let mut set = start("", "");
     commands(
@@ -114,7 +119,7 @@ fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
     commands(
         &set,
         new,
-        "decrby stock:a 2; mset n:text 1.0 closed:n:checked 1 best:a 4 user:2 new; sadd tags c; zadd best:z 8 m",
+        "decrby stock:a 2; mset n:text 1.0 closed:n:checked 1 best:a 4 user:2 new; sadd tags c; zadd best:z 8 m; expire best:a 900",
     );
     set.spawn_agent(old);
     set.wait_well();
@@ -137,7 +142,7 @@ fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
     divergence(&set, &["merge", "1"]).fails(1, "line 2");
     std::fs::write(&rules, RULES).unwrap();
 
-    let counts = "10 merged, 1 superseded, 1 discarded, 9 held";
+    let counts = "10 merged, 1 superseded, 1 discarded, 11 held";
     let preview = divergence(&set, &["merge", "1", "--dry-run"]).ok();
     assert!(
         preview.contains(counts) && preview.contains("closed *") && !preview.contains('\x1b'),
@@ -156,6 +161,7 @@ fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
     }
     let reads = "mget stock:a best:a user:1 user:2; exists n:orders cache user:3; scard tags; hget n:hash f; zscore n:zset m; select 3; get n:three";
     assert_eq!(commands(&set, new, reads), "1 9 secret! new 0 3 5 1.5 OK 3");
+    assert_eq!(commands(&set, new, "ttl best:a; exists n:x"), "-1 0");
     for ttl in commands(&set, new, "ttl user:1; ttl n:hash").split(' ') {
         assert!((1..=1000).contains(&ttl.parse::<i32>().unwrap()));
     }
@@ -178,9 +184,9 @@ fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
     assert!(
         divergence(&set, &["discard", "1"])
             .ok()
-            .contains("8 discarded, 0 held")
+            .contains("10 discarded, 0 held")
     );
-    divergence(&set, &["merge", "1"]).fails(4, "resolved");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("12 merged"));
     let audit = set.cluster.run(&["audit", "all"]).ok();
     assert!(
         audit.contains(counts) && !audit.contains("secret"),
@@ -235,11 +241,30 @@ fn overflowed_backlog_leaves_a_snapshot_and_a_full_store_keeps_the_replica_parke
 }
 
 #[test]
+fn write_of_an_unnamed_database_is_not_merged_into_another() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("repl-backlog-size 16kb\n", "");
+    let fill = format!("set fill {};", "x".repeat(1_000)).repeat(200);
+    commands(
+        &set,
+        0,
+        &format!("select 1; set user:1 a; select 0; set user:1 b; {fill} wait 2 10000"),
+    );
+    let (old, new) = diverge(&mut set, "del user:1");
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("1 held"));
+    assert_eq!(commands(&set, new, "select 1; get user:1"), "OK a");
+}
+
+#[test]
 fn merges_that_a_failover_interrupts_keep_the_books() {
     if has_redis() {
-        let said = run(quorate().args(["demo", "redis", "--partitions", "3"]));
+        let said = run(quorate().args(["demo", "redis", "--partitions", "2"]));
         assert!(
-            said.code == 0 && said.out.contains("3 partitions"),
+            said.code == 0 && said.out.contains("2 partitions"),
             "{said:?}"
         );
     }

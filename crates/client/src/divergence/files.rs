@@ -45,7 +45,9 @@ pub(super) struct Manifest {
     pub(super) tenures: Vec<DataPosition>,
     /// The leader's history up to the tail's end, once that is final.
     pub(super) history: Option<Vec<DataPosition>>,
-    /// Whether a merge was completed, so that no automatic one is due.
+    /// Whether an order was refused. As after a complete merge, no automatic one is due then.
+    pub(super) is_refused: bool,
+    /// Whether a merge was completed.
     pub(super) is_merged: bool,
     /// Whether the servers know that it is closed, so that it may be deleted.
     pub(super) is_finished: bool,

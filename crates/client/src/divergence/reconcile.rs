@@ -122,8 +122,10 @@ impl Manifest {
         }
         let settled = self.settle(service).await;
         let rules = rules.map_or_else(|| Err(refusal("its node has no rules file")), read_rules);
-        let is_due =
-            !self.is_merged && settled.is_ok() && rules.as_ref().is_ok_and(Rules::is_automatic);
+        let is_due = !self.is_merged
+            && !self.is_refused
+            && settled.is_ok()
+            && rules.as_ref().is_ok_and(Rules::is_automatic);
         let Some((order, revision)) =
             pending.or(is_due.then_some((DivergenceOrder::Merge, self.report.answered)))
         else {
@@ -144,6 +146,7 @@ impl Manifest {
             .is_err_and(|it| it.kind() != io::ErrorKind::InvalidInput)
         {
             self.report.answered = revision;
+            self.is_refused |= passed.is_err();
         }
         self.note_result(order, &passed);
         true

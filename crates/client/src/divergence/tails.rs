@@ -96,6 +96,7 @@ impl Tails {
                 tenures: vec![fork],
                 history: None,
                 is_merged: false,
+                is_refused: false,
                 is_finished: false,
             },
         )

@@ -89,9 +89,40 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
             whole(Some(field), add(amount, 1.0))
         }
         ("SADD", _) => whole(None, Effect::Insert),
-        ("PEXPIREAT", _) => whole(None, Effect::Expire),
-        ("SET" | "SETNX", [key, value, ..]) => {
-            vec![part("SET", &[key, value], None, assign(value))]
+        ("PEXPIREAT", [key, time, ..]) => {
+            vec![expiring(part(&name, &[key, time], None, Effect::Expire))]
+        }
+        ("SET" | "SETNX", [key, value, options @ ..]) => {
+            let find = |name: &str| {
+                options
+                    .iter()
+                    .position(|it| it.text().eq_ignore_ascii_case(name))
+            };
+            let set = |options: &[Blob]| {
+                part(
+                    "SET",
+                    &Vec::from_iter([key, value].into_iter().chain(options)),
+                    None,
+                    assign(value),
+                )
+            };
+            vec![match (
+                find("PXAT").and_then(|at| options.get(at..at + 2)),
+                find("KEEPTTL"),
+            ) {
+                (Some(time), _) => expiring(set(time)),
+                (_, Some(at)) => set(&options[at..=at]),
+                _ => set(&[]),
+            }]
+        }
+        // Redis replicates this option in a form that it refuses from clients.
+        ("XADD" | "XTRIM", rest)
+            if rest
+                .iter()
+                .take(7)
+                .any(|it| it.0.eq_ignore_ascii_case(b"LIMIT")) =>
+        {
+            whole(None, Effect::Unknown)
         }
         ("MSET" | "MSETNX", pairs) => pairs
             .chunks_exact(2)
@@ -118,8 +149,33 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
             .map(|it| part("UNLINK", &[it], None, Effect::Other))
             .collect(),
         (name, _) if SINGLE_KEY.contains(&name) => whole(None, Effect::Other),
+        // It may be `FLUSHDB` under another name.
+        (_, rest)
+            if rest
+                .iter()
+                .all(|it| it.0.to_ascii_uppercase().ends_with(b"SYNC")) =>
+        {
+            whole(None, Effect::Everything)
+        }
         _ => whole(None, Effect::Unknown),
     }
+}
+
+/// Notes the expiry time in a command's last word.
+fn expiring(mut change: Change) -> Change {
+    change.expires_at_ms = change
+        .command
+        .last()
+        .map(|it| it.text().parse().unwrap_or(0));
+    change
+}
+
+/// Whether the key certainly exists after a change.
+pub(super) fn creates_key(change: &Change) -> bool {
+    matches!(
+        change.effect,
+        Effect::Add(_) | Effect::Assign(_) | Effect::Insert | Effect::Expire
+    ) || ["SET", "HSET", "APPEND", "LPUSH", "RPUSH", "XADD"].contains(&&*change.command[0].text())
 }
 
 /// The options and the pairs of a `ZADD`, unless an option could keep a higher score out.

@@ -16,16 +16,15 @@ local function select_db(db)
 end
 
 local function parse_edit(at)
-  local last = at + 8 + ARGV[at + 8]
-  local name, key = ARGV[at + 9], ARGV[at + 10]
+  local last = at + 6 + ARGV[at + 6]
+  local name, key = ARGV[at + 7], ARGV[at + 8]
   local edit = {
-    action = ARGV[at], is_exact = ARGV[at + 1] == '1', db = ARGV[at + 2], expiry = ARGV[at + 3],
-    operand = tonumber(ARGV[at + 4]), min = tonumber(ARGV[at + 5]), max = tonumber(ARGV[at + 6]),
-    assumed = tonumber(ARGV[at + 7]), name = name, key = key, first = at + 9, last = last,
-    id = ARGV[at + 2] .. ' ' .. key,
+    action = ARGV[at], db = ARGV[at + 1], operand = tonumber(ARGV[at + 2]), min = tonumber(ARGV[at + 3]),
+    max = tonumber(ARGV[at + 4]), assumed = tonumber(ARGV[at + 5]), key = key, first = at + 7, last = last,
+    id = ARGV[at + 1] .. ' ' .. key,
   }
   if name == 'HSET' or name == 'HINCRBY' then
-    edit.field, edit.reader = ARGV[at + 11], 'HGET'
+    edit.field, edit.reader = ARGV[at + 9], 'HGET'
   elseif name == 'ZADD' or name == 'ZINCRBY' then
     edit.field, edit.reader = ARGV[last], 'ZSCORE'
   end
@@ -51,10 +50,6 @@ end
 local function propose(edit, numbers)
   if not pcall(select_db, edit.db) then return 'the primary lacks its database' end
   local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(ARGV, edit.first, edit.last))
-  if is_known and is_allowed and (edit.is_exact or edit.expiry ~= '') then
-    is_allowed = redis.acl_check_cmd('PEXPIREAT', edit.key, 1) and redis.acl_check_cmd('PERSIST', edit.key)
-    edit.is_new = call('EXISTS', edit.key) == 0
-  end
   if not (is_known and is_allowed) then return "the agent's user may not run its command" end
   if edit.action == 'union' and type(try('SCARD', edit.key)) ~= 'number' then return 'the key is not a set' end
   local after = edit.operand
@@ -92,7 +87,7 @@ local function run_check(edits)
   select_db(edits[1].db)
   local has_run, result = pcall(check, changes, { call = read_only })
   if has_run and (result == nil or result == true) then return nil end
-  local reason = type(result) == 'table' and result.err or result or 'the check refuses it'
+  local reason = type(result) == 'table' and result.err or result ~= '' and result or 'the check refuses it'
   -- The agent's decoder limits the asterisks in a reply.
   return ((has_run and '' or 'the check fails: ') .. tostring(reason):sub(1, 500):gsub('%*', '\1'))
 end
@@ -100,7 +95,7 @@ end
 local function decide(edits, held)
   local numbers, loses = {}, true
   for _, edit in ipairs(edits) do
-    local reason = held[edit.id] and 'an earlier write to its key is held' or propose(edit, numbers)
+    local reason = held[edit.id] and 'an earlier write to its key is not merged' or propose(edit, numbers)
     if reason then return 'h' .. reason end
     loses = loses and edit.loses
   end
@@ -119,17 +114,10 @@ end
 
 local function apply(edit)
   select_db(edit.db)
-  if edit.name == 'SET' then
-    call('SET', edit.key, ARGV[edit.last], 'KEEPTTL')
-  elseif edit.action ~= 'expire' then
+  if edit.action ~= 'extend' then
     call(unpack(ARGV, edit.first, edit.last))
-  end
-  if edit.expiry == '' then
-    if edit.is_exact then call('PERSIST', edit.key) end
-  elseif edit.is_exact or edit.is_new then
-    call('PEXPIREAT', edit.key, edit.expiry)
-  elseif call('PEXPIREAT', edit.key, edit.expiry, 'GT') == 0 and edit.action == 'expire' then
-    call('PEXPIREAT', edit.key, edit.expiry, 'NX')
+  elseif call('PEXPIREAT', edit.key, ARGV[edit.last], 'GT') == 0 then
+    call('PEXPIREAT', edit.key, ARGV[edit.last], 'NX')
   end
 end
 
@@ -152,7 +140,7 @@ local function merge(at, edits, held)
   local ledger, offset, verdict = ARGV[at], ARGV[at + 1], ARGV[at + 2]
   select_db('0')
   local known = call('HGET', ledger, offset)
-  if known then return known end
+  if known and (#known == 1 or verdict ~= 'd') then return known end
   if verdict == '' then verdict = decide(edits, held) end
   if #verdict > 1 or verdict == 'h' then return verdict end
   if not is_dry_run then return commit(ledger, offset, verdict, edits) end
@@ -169,7 +157,8 @@ while ARGV[at] do
     edits[n], next_at = parse_edit(next_at)
   end
   local verdict = merge(at, edits, held)
-  if verdict:sub(1, 1) == 'h' then
+  -- A write with edits was discarded by another node's copy of the tail.
+  if verdict == 'd' or verdict:sub(1, 1) == 'h' then
     for _, edit in ipairs(edits) do held[edit.id] = true end
   end
   verdicts[#verdicts + 1], at = verdict, next_at

@@ -1,6 +1,7 @@
 //! Merges a tail into the primary, by the script `merge.lua`.
 
 use std::io;
+use std::time::{Duration, Instant};
 
 use quorate_client::divergence::{
     Edit, Effect, KeyFilter, Outcome, Plan, Scope, Service, Step, Strategy, Target, Verdict,
@@ -17,6 +18,8 @@ use crate::database::divergence::Primary;
 use crate::resp::{Connection, Frame, Pipeline, text_of};
 
 const SCRIPT: &str = include_str!("merge.lua");
+/// A check that takes longer for a batch could cost each primary its tenure in turn.
+const CHECK_TIME_MAX: Duration = Duration::from_secs(1);
 const WAIT_MS: &str = "5000";
 
 pub(in crate::database) struct RedisService {
@@ -48,6 +51,10 @@ fn failure(why: &str) -> io::Error {
         _ if why.contains("Error compiling") => (
             io::ErrorKind::InvalidInput,
             format!("`merge_check`: {why}").replace("user_script:", "line "),
+        ),
+        _ if why.contains("DB index") => (
+            io::ErrorKind::InvalidInput,
+            "the primary lacks a database of the tail".into(),
         ),
         _ => (io::ErrorKind::Other, format!("the primary: {why}")),
     };
@@ -108,25 +115,16 @@ impl Service for RedisService {
 fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit) {
     let change = &edit.change;
     let action = match (edit.merge, change.effect) {
-        (_, Effect::Expire) => "expire",
+        // The leader's own writes to the key must not expire sooner.
+        (merge, Effect::Expire) if merge != Strategy::Unchanged => "extend",
         (_, Effect::Add(_)) => "add",
         (Strategy::Max, _) => "max",
         (Strategy::Union, _) => "union",
         _ => "repeat",
     };
-    let is_exact = u8::from(edit.merge == Strategy::Unchanged);
-    let expiry = change
-        .expires_at_ms
-        .map(|it| it.to_string())
-        .unwrap_or_default();
     let numbers = [edit.operand(), edit.min, edit.max, edit.assumed]
         .map(|it| it.map(|it| it.to_string()).unwrap_or_default());
-    let head = [
-        action.into(),
-        is_exact.to_string(),
-        change.db.to_string(),
-        expiry,
-    ];
+    let head = [action.into(), change.db.to_string()];
     words.extend(
         head.into_iter()
             .chain(numbers)
@@ -178,9 +176,10 @@ impl RedisTarget {
         pipeline.push(&["INFO", "replication"]);
         let info = Info(text_of(&run(&mut self.connection, pipeline).await?));
         let end = info.number("master_repl_offset")?;
-        // An offset outside the backlog would start a full sync.
+        // An offset outside the backlog would start a full sync. A backlog that begins at the fork
+        // may be a new one, after writes that raised no offset.
         if self.since_fork.is_none()
-            && backlog_start(&info).is_some_and(|it| (it..=end).contains(&fork.offset))
+            && backlog_start(&info).is_some_and(|it| (it + 1..=end).contains(&fork.offset))
         {
             let connection = in_time(Connection::open(
                 &self.primary.address,
@@ -197,6 +196,7 @@ impl RedisTarget {
             self.scope.fork = None;
             return Ok(());
         };
+        stream.keep_alive().await?;
         while stream.offset < end {
             // The script records each write in the ledger before it applies it.
             let mut is_own = false;
@@ -211,6 +211,34 @@ impl RedisTarget {
             }
         }
         Ok(())
+    }
+
+    /// Ends the order if the service's check stalls the primary. A primary that is only cut off
+    /// does not answer `BUSY`.
+    async fn run_script(&mut self, pipeline: Pipeline) -> io::Result<Frame> {
+        let since = Instant::now();
+        let reply = run(&mut self.connection, pipeline).await;
+        if self.config.merge_check.is_none() || since.elapsed() < CHECK_TIME_MAX {
+            return reply;
+        }
+        let ping = async {
+            Connection::open(&self.primary.address, &self.config.login())
+                .await?
+                .call(&["PING"])
+                .await
+        };
+        if reply.is_ok()
+            || in_time(ping)
+                .await
+                .is_err_and(|it| it.to_string().contains("BUSY"))
+        {
+            let why = format!(
+                "{} took over {CHECK_TIME_MAX:?} for a few writes; correct `merge_check`, or merge again",
+                self.primary.address
+            );
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        }
+        reply
     }
 
     fn is_unchanged(&self, edit: &Edit) -> Option<bool> {
@@ -260,7 +288,7 @@ impl Target for RedisTarget {
             pipeline.push(&["MULTI"]);
             pipeline.push(&self.call_of(steps));
             pipeline.push(&["EXEC"]);
-            let Frame::Array(mut replies) = run(&mut self.connection, pipeline).await? else {
+            let Frame::Array(mut replies) = self.run_script(pipeline).await? else {
                 continue;
             };
             let verdicts: Vec<_> = match replies.pop().unwrap_or(Frame::Null) {

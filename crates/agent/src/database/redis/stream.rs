@@ -2,9 +2,13 @@
 //! it.
 
 use std::io;
+use std::time::{Duration, Instant};
 
 use quorate_client::divergence::{Blob, Change, Effect, TailWriter};
-use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
+use tokio::io::{
+    AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _,
+    BufReader,
+};
 
 use super::commands::changes_of;
 use super::{Info, in_time};
@@ -14,10 +18,14 @@ use crate::resp::Connection;
 pub(super) const UNKNOWN_DB: u32 = u32::MAX;
 const SELECT: &[u8] = b"*2\r\n$6\r\nSELECT\r\n";
 const LINE_BYTES_MAX: u64 = 1024;
+/// Within any usual `repl-timeout`.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const MARK_BYTES: usize = 40;
 
 pub(super) struct Stream {
     reader: Box<dyn AsyncBufRead + Unpin>,
+    /// With the time of its last use.
+    writer: Option<(Box<dyn AsyncWrite + Unpin>, Instant)>,
     /// The offset of the last byte that was read.
     pub(super) offset: u64,
     pub(super) db: u32,
@@ -47,8 +55,10 @@ impl Stream {
             (info.text("master_replid"), (it + 1).to_string())
         });
         connection.send(&[&["PSYNC", id, &first]]).await?;
+        let (reader, writer) = tokio::io::split(connection.into_stream());
         Ok(Self {
-            reader: Box::new(BufReader::new(connection.into_stream())),
+            reader: Box::new(BufReader::new(reader)),
+            writer: Some((Box::new(writer), Instant::now())),
             offset: after.unwrap_or(0),
             db: UNKNOWN_DB,
         })
@@ -119,8 +129,23 @@ impl Stream {
         Ok(words)
     }
 
+    /// An empty line keeps the server from closing the stream, and acknowledges nothing.
+    pub(super) async fn keep_alive(&mut self) -> io::Result<()> {
+        if let Some((writer, at)) = self
+            .writer
+            .as_mut()
+            .filter(|it| it.1.elapsed() >= KEEP_ALIVE_INTERVAL)
+        {
+            *at = Instant::now();
+            in_time(writer.write_all(b"\n")).await?;
+            in_time(writer.flush()).await?;
+        }
+        Ok(())
+    }
+
     /// Reads a command or a transaction. Some change nothing.
     pub(super) async fn next(&mut self) -> io::Result<Vec<Change>> {
+        self.keep_alive().await?;
         let (mut changes, mut is_in_transaction) = (Vec::new(), false);
         loop {
             let words = in_time(self.command()).await?;
@@ -156,6 +181,7 @@ impl Stream {
         let end = rest.len() as u64;
         let mut rest = Self {
             reader: Box::new(io::Cursor::new(rest)),
+            writer: None,
             offset: 0,
             db: UNKNOWN_DB,
         };

@@ -1,12 +1,13 @@
 //! Gets the diverged writes out of a parked server.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use quorate_client::divergence::{Blob, Change, TailRange, TailWriter, Write};
 use quorate_client::{DataPosition, FencingToken};
 use quorate_failover::{Role, Tail};
 
-use super::commands::ledger_entry;
+use super::commands::{creates_key, ledger_entry};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{FENCE, Info, PAUSE, in_time};
 use crate::database::config::RedisConfig;
@@ -16,6 +17,8 @@ use crate::resp::{Connection, Frame, Pipeline, text_of};
 const LOOK_BACK_BYTES: u64 = 4 << 20;
 /// The expiry times of the keys in so much of the stream are read at once.
 const CHUNK_BYTES: u64 = 16 << 10;
+/// So many keys tell one database from others, which may have a few of the same names.
+const PROOFS_MIN: usize = 8;
 /// `PEXPIRETIME` of a key that does not exist.
 const MISSING: i64 = -2;
 
@@ -138,19 +141,33 @@ impl Source {
     }
 
     /// Redis sends `SELECT` only when the database changes. Without one, the changes are of the
-    /// only database that has any of their keys, or any keys at all.
+    /// only database that has their keys, if enough of those were created by them.
     async fn find_database(&mut self, changes: &mut [&mut Change]) -> io::Result<()> {
-        let count = changes.iter().take_while(|it| it.db == UNKNOWN_DB).count();
+        let count = changes.partition_point(|it| it.db == UNKNOWN_DB);
         let (changes, mut candidates) = (&mut changes[..count], Vec::new());
+        let must_exist: BTreeMap<_, _> = changes
+            .iter()
+            .map(|it| (&it.key, creates_key(it)))
+            .collect();
         for db in self.databases.clone() {
             let times = self
-                .expiry_times(changes.iter().map(|it| (db, &it.key)))
+                .expiry_times(must_exist.keys().map(|key| (db, *key)))
                 .await?;
-            let has_any = times.iter().any(|it| *it != Some(MISSING));
-            candidates.extend((has_any || self.databases.len() == 1).then_some(db));
+            let found: Vec<_> = must_exist
+                .values()
+                .zip(times)
+                .filter(|(_, it)| *it != Some(MISSING))
+                .collect();
+            let proofs = found.iter().filter(|(must, _)| **must).count();
+            candidates.extend((!found.is_empty()).then_some((db, proofs)));
         }
-        if let [db] = candidates[..] {
-            changes.iter_mut().for_each(|it| it.db = db);
+        let db = match (&candidates[..], &self.databases[..]) {
+            ([(db, PROOFS_MIN..)], _) | ([(db, 1..)], [_]) => *db,
+            _ => return Ok(()),
+        };
+        changes.iter_mut().for_each(|it| it.db = db);
+        if self.stream.db == UNKNOWN_DB {
+            self.stream.db = db;
         }
         Ok(())
     }
@@ -167,7 +184,7 @@ impl Source {
                 None => make_unknown(change),
                 Some(_) if change.command[0].0 == b"UNLINK" => {}
                 Some(MISSING) => change.expires_at_ms = Some(0),
-                Some(time) => change.expires_at_ms = time.try_into().ok(),
+                Some(time) => change.expires_at_ms = change.expires_at_ms.or(time.try_into().ok()),
             }
         }
         Ok(())
