@@ -39,7 +39,7 @@ pub(crate) struct Applied {
     clocks: Option<(ClusterTime, WallTime)>,
     /// The last entry that a saved snapshot covers.
     snapshot: LogIndex,
-    pace: SnapshotPace,
+    pub(crate) pace: SnapshotPace,
     /// At a witness: the last entry that `pace` has counted.
     counted: LogIndex,
     /// The snapshot being saved.

@@ -15,6 +15,9 @@ use quorate_types::{LogIndex, Time};
 use crate::output::Output;
 use crate::replica::Replica;
 
+/// How much log one unit of effort counts as.
+const EFFORT_BYTES: usize = 256;
+
 /// An entry and the state to apply it to.
 #[derive(Clone, Debug)]
 pub struct LargeEntry {
@@ -188,6 +191,9 @@ impl Replica {
         applied: LargeApplied,
         out: &mut Vec<Output>,
     ) {
+        // A restart repeats its work, so it brings the next snapshot nearer.
+        let bytes = self.config.apply_effort_max.saturating_mul(EFFORT_BYTES);
+        self.applied.pace.applied(bytes as u64, now);
         let Body::Command(envelope) = &entry.body else {
             unreachable!("only commands are handed over")
         };

@@ -261,11 +261,6 @@ impl Admission {
         Ok(seat)
     }
 
-    /// A client has waited since then for this server to apply a committed entry.
-    pub(crate) fn note_apply_wait(&self, since: Instant) {
-        self.memory.lag.note_wait(since, Instant::now());
-    }
-
     /// Waits until a read of many keys or groups may run. Keep the seat until its answer is
     /// encoded.
     pub(crate) async fn admit_read(&self, user: &Principal) -> Result<Seat, Refusal> {

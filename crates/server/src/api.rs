@@ -244,7 +244,11 @@ impl ApiState {
         let reply = outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
         // Wait briefly for this server to apply the change, so that the caller reads its own write.
         // The change stands even if this server lags.
-        self.calls.applied(index, Duration::from_secs(1)).await;
+        let _ = tokio::time::timeout(
+            Duration::from_secs(1),
+            self.publisher.reached(index, Revision::ZERO),
+        )
+        .await;
         Ok(reply)
     }
 

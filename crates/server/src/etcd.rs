@@ -167,7 +167,11 @@ impl Etcd {
             other => unreachable!("a proposal was answered with {other:?}"),
         };
         // The change is applied already: don't wait long if this server lags.
-        self.api.calls.applied(index, Duration::from_secs(1)).await;
+        let _ = tokio::time::timeout(
+            Duration::from_secs(1),
+            self.api.publisher.reached(index, Revision::ZERO),
+        )
+        .await;
         Ok(outcome)
     }
 
@@ -186,9 +190,7 @@ impl Etcd {
         };
         let publisher = &self.api.publisher;
         let reached = async {
-            let since = std::time::Instant::now();
             drop(publisher.reached(index, Revision::ZERO).await);
-            self.api.calls.admission.note_apply_wait(since);
             let mut changes = publisher.changes();
             loop {
                 let version = publisher.version();

@@ -7,6 +7,9 @@ use std::collections::BTreeMap;
 
 use quorate_types::Principal;
 
+/// A small request that has to run alone is charged only this much, or any flood would starve it.
+const CHARGE_MAX: u64 = 64 << 10;
+
 /// Who sends requests. Users get equal shares, and a user's connections share theirs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Flow {
@@ -97,7 +100,8 @@ impl<T> FairQueue<T> {
         flows.entry(flow.address).or_default();
         let sharers = flows.len() as u64;
         let backlog = flows.get_mut(&flow.address).expect("it was just added");
-        let tag = backlog.last_tag.max(self.tag) + cost.units * sharers;
+        let tag =
+            backlog.last_tag.max(self.tag) + cost.units.min(cost.bytes.max(CHARGE_MAX)) * sharers;
         backlog.last_tag = tag;
         backlog.requests += 1;
         self.arrivals += 1;
@@ -199,6 +203,25 @@ mod tests {
         let count = |user| served.iter().filter(|it| **it == user).count();
         let units = [count("many"), count("one"), 10 * count("large")];
         assert!(units.iter().all(|it| it.abs_diff(400) <= 10), "{units:?}");
+    }
+
+    #[test]
+    fn a_request_that_runs_alone_is_not_starved() {
+        let mut queue = FairQueue::new(1);
+        let put = Cost {
+            units: 20_000,
+            bytes: 20_000,
+        };
+        (0..100).for_each(|_| _ = queue.push(flow("a", 1), put, "flood"));
+        queue.push(
+            flow("b", 1),
+            Cost {
+                units: 16 << 20,
+                ..ONE
+            },
+            "alone",
+        );
+        assert!(serve(&mut queue, 5).contains(&"alone"));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Whether a server applies entries later than the leader. Every server does the work of a bulk
-//! write, so without this the fastest would set the pace, and the others' clients would wait.
+//! write, so without this the fastest would set the pace, and the others would be late for
+//! their clients, and for taking over.
 //!
 //! It travels in the byte of [`fullness`](super::fullness), and is passed on in the same way.
 
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::lock;
 
-/// A client that waits this long for its server to apply an entry shows lag.
+/// A server lags once a committed entry has waited this long.
 const WAIT_LONG: Duration = Duration::from_millis(60);
 /// A little longer than the time between two reports.
 const VALID_FOR: Duration = Duration::from_millis(60);
@@ -23,7 +24,7 @@ impl Lag {
     pub(super) fn note_wait(&self, since: Instant, now: Instant) {
         let waited = now.saturating_duration_since(since);
         if waited >= WAIT_LONG {
-            lock(&self.0)[0] = Some(now + (waited / 2).clamp(VALID_FOR, Duration::from_secs(1)));
+            lock(&self.0)[0] = Some(now + VALID_FOR);
         }
     }
 

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_consensus::Role;
-use tokio::time::sleep;
+use quorate_types::Revision;
+use tokio::time::{sleep, timeout};
 
 use super::memory::cgroup_limit;
 use crate::api::ApiState;
 use crate::metrics::resident_bytes;
 
 const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
+const LAG_INTERVAL: Duration = Duration::from_millis(20);
 const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Most users that get a series in the metrics.
@@ -19,7 +21,12 @@ const USERS_MAX: usize = 100;
 
 /// Runs until it is dropped.
 pub(crate) async fn follow_forever(api: Arc<ApiState>) {
-    tokio::join!(follow_memory(&api), follow_queues(&api), report(&api));
+    tokio::join!(
+        follow_memory(&api),
+        follow_queues(&api),
+        follow_lag(&api),
+        report(&api)
+    );
 }
 
 async fn follow_memory(api: &ApiState) {
@@ -41,6 +48,30 @@ async fn follow_memory(api: &ApiState) {
             })
             .await;
         }
+    }
+}
+
+/// Samples how long committed entries wait to be applied. It rests while the log does.
+async fn follow_lag(api: &ApiState) {
+    let mut changes = api.publisher.changes();
+    while changes.changed().await.is_ok() {
+        let Some(status) = api.calls.status().await else {
+            return;
+        };
+        let (since, mut applied) = (
+            Instant::now(),
+            std::pin::pin!(api.publisher.reached(status.commit, Revision::ZERO)),
+        );
+        while crate::witness::refusal(api).is_none()
+            && timeout(LAG_INTERVAL, &mut applied).await.is_err()
+        {
+            api.calls
+                .admission
+                .memory
+                .lag
+                .note_wait(since, Instant::now());
+        }
+        sleep(LAG_INTERVAL.saturating_sub(since.elapsed())).await;
     }
 }
 

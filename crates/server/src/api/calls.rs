@@ -1,7 +1,7 @@
 //! Hands calls to the step thread.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_coord::Command;
 use quorate_replica::admission::{Class, WriteCost};
@@ -75,13 +75,6 @@ impl Calls {
                 return;
             }
         }
-    }
-
-    /// Waits until this server has applied a client's write, but no longer than `limit`.
-    pub(crate) async fn applied(&self, index: LogIndex, limit: Duration) {
-        let since = Instant::now();
-        drop(tokio::time::timeout(limit, self.publisher.reached(index, Revision::ZERO)).await);
-        self.admission.note_apply_wait(since);
     }
 
     /// A vital command needs no seat.

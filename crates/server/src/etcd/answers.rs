@@ -21,6 +21,8 @@ use crate::admission::{Counted, Seat, answer_copies};
 #[derive(Clone)]
 pub(super) struct Large {
     _seat: Option<Arc<Seat>>,
+    /// A write's memory, which encoding needs too.
+    pub(super) reserved: Option<Arc<Counted>>,
     /// Counts the answer until the client port has it.
     unsent: Arc<Counted>,
 }
@@ -62,7 +64,11 @@ impl Etcd {
         if bytes >= LARGE_BYTES {
             let _seat = seat.map(Arc::new);
             let unsent = Arc::new(self.api.calls.admission.unsent(answer_copies() * bytes));
-            response.extensions_mut().insert(Large { _seat, unsent });
+            response.extensions_mut().insert(Large {
+                _seat,
+                reserved: None,
+                unsent,
+            });
         }
         Ok(response)
     }

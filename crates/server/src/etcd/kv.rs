@@ -12,8 +12,8 @@ use tonic::{Request, Response, Status};
 
 use super::answers::LARGE_BYTES;
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
-use crate::admission::answer_copies;
 use crate::admission::turn::Pace;
+use crate::admission::{Counted, answer_copies};
 use crate::http::meter::Meter;
 use crate::publish::Version;
 
@@ -45,14 +45,20 @@ impl Etcd {
     async fn answer<T: Send + 'static>(
         &self,
         reply: KvOpReply,
+        reserved: Option<Counted>,
         convert: impl FnOnce(&KvOpReply) -> T + Send + 'static,
     ) -> Result<Response<T>, Status> {
         let (keys, bytes) = convert::weight(&reply);
         if keys < MANY_KEYS && bytes < LARGE_BYTES {
             return Ok(Response::new(convert(&reply)));
         }
-        self.build_aside(None, move || Ok((convert(&reply), bytes)))
-            .await
+        let mut response = self
+            .build_aside(None, move || Ok((convert(&reply), bytes)))
+            .await?;
+        if let Some(large) = response.extensions_mut().get_mut::<super::answers::Large>() {
+            large.reserved = reserved.map(Arc::new);
+        }
+        Ok(response)
     }
 }
 
@@ -156,13 +162,13 @@ impl Kv for Etcd {
         let op = KvOp::Put(convert::put(&request));
         checked(kv::check(&op, TXN_OPS_MAX))?;
         check_size(&request)?;
-        let _reserved = self.reserve(&caller, &op).await?;
+        let reserved = self.reserve(&caller, &op).await?;
         let (revision, reply) = self.execute(&caller, op).await?;
         if !matches!(reply, KvOpReply::Put { .. }) {
             return Err(errors::unexpected(&reply));
         }
         let header = self.header(revision);
-        self.answer(reply, move |reply| match reply {
+        self.answer(reply, reserved, move |reply| match reply {
             KvOpReply::Put { prev_kv } => convert::put_response(prev_kv.as_ref(), header),
             _ => unreachable!("just looked at"),
         })
@@ -178,13 +184,13 @@ impl Kv for Etcd {
         let op = KvOp::DeleteRange(convert::delete_range(&request));
         checked(kv::check(&op, TXN_OPS_MAX))?;
         check_size(&request)?;
-        let _reserved = self.reserve(&caller, &op).await?;
+        let reserved = self.reserve(&caller, &op).await?;
         let (revision, reply) = self.execute(&caller, op).await?;
         if !matches!(reply, KvOpReply::DeleteRange { .. }) {
             return Err(errors::unexpected(&reply));
         }
         let header = self.header(revision);
-        self.answer(reply, move |reply| match reply {
+        self.answer(reply, reserved, move |reply| match reply {
             KvOpReply::DeleteRange { deleted, prev_kvs } => {
                 convert::delete_response(*deleted, prev_kvs, header)
             }
@@ -204,8 +210,9 @@ impl Kv for Etcd {
             .await?;
         check_counts(&request, TXN_OPS_MAX)?;
         let op = KvOp::Txn(convert::txn(&request)?);
+        super::reservation::check_pairs(&op)?;
         checked(kv::check(&op, TXN_OPS_MAX))?;
-        let _reserved = self.reserve(&caller, &op).await?;
+        let reserved = self.reserve(&caller, &op).await?;
         if let Some(Serializable(serializable)) = reads_only(&request) {
             return self.read_txn(&caller, serializable, op).await;
         }
@@ -218,7 +225,7 @@ impl Kv for Etcd {
             return Err(errors::unexpected(&reply));
         }
         let header = self.header(revision);
-        self.answer(reply, move |reply| match reply {
+        self.answer(reply, reserved, move |reply| match reply {
             KvOpReply::Txn(reply) => convert::txn_response(reply, header),
             _ => unreachable!("just looked at"),
         })

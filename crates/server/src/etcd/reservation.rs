@@ -8,6 +8,38 @@ use super::kv::MANY_KEYS;
 use super::{Caller, Etcd, errors};
 use crate::admission::{BULK_ANSWER_BYTES, Counted, answer_copies};
 
+/// Each put is compared with each read and deletion, at the port and again by every server.
+const PAIRS_MAX: usize = 10_000_000;
+/// How much memory deletions may take between two compactions, once none is left.
+const UNCOMPACTED_BYTES_MAX: u64 = 8 << 20;
+
+/// Counts puts, and reads and deletions.
+fn count_ops(op: &KvOp) -> (usize, usize) {
+    match op {
+        KvOp::Put(_) => (1, 0),
+        KvOp::Range(_) | KvOp::DeleteRange(_) => (0, 1),
+        KvOp::Txn(txn) => txn
+            .success
+            .iter()
+            .chain(&txn.failure)
+            .map(count_ops)
+            .fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1)),
+    }
+}
+
+/// Call it before any other check of a transaction.
+pub(super) fn check_pairs(op: &KvOp) -> Result<(), Status> {
+    match count_ops(op) {
+        (puts, others) if puts.saturating_mul(others) > PAIRS_MAX => {
+            Err(Status::resource_exhausted(format!(
+                "quorate: {puts} puts times {others} reads and deletions is more than {PAIRS_MAX}; \
+             send the transaction in parts"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
 fn only_deletes(op: &KvOp) -> bool {
     match op {
         KvOp::DeleteRange(delete) => !delete.prev_kv,
@@ -42,6 +74,12 @@ impl Etcd {
             }
         };
         let bytes = bytes * if only_deletes(op) { 1 } else { answer_copies() };
+        // Each server may admit such a write at once, and all build each answer.
+        let is_local = only_deletes(op) || matches!(op, KvOp::Txn(txn) if txn.is_read_only());
+        let bytes = match is_local || bytes <= BULK_ANSWER_BYTES {
+            true => bytes,
+            false => bytes * self.api.membership.borrow().configuration.voters().len(),
+        };
         if bytes > room {
             return Err(Status::resource_exhausted(format!(
                 "quorate: the request needs more than the {} MiB of memory that this server has \
@@ -51,8 +89,51 @@ impl Etcd {
         }
         // Small deletions are the way out of a shortage.
         if bytes <= BULK_ANSWER_BYTES && only_deletes(op) {
-            return Ok(None);
+            return self.check_uncompacted(bytes).map(|()| None);
         }
         admission.reserve(bytes).map_err(errors::of_refusal)
+    }
+
+    /// A deletion takes memory until it is compacted. Each revision since counts like this one.
+    fn check_uncompacted(&self, bytes: usize) -> Result<(), Status> {
+        let version = self.api.publisher.version();
+        let revisions = version
+            .state
+            .kv()
+            .revision()
+            .saturating_sub(version.state.kv().compacted());
+        match self.api.calls.admission.lacks_memory()
+            && revisions.saturating_mul(bytes as u64) > UNCOMPACTED_BYTES_MAX
+        {
+            true => Err(Status::resource_exhausted(
+                "quorate: this server has no memory left; compact before you delete more",
+            )),
+            false => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_coord::kv::{Put, Range, Txn};
+
+    use super::*;
+
+    #[test]
+    fn many_puts_are_refused_only_beside_many_reads() {
+        let txn = |success| {
+            KvOp::Txn(Txn {
+                success,
+                ..Txn::default()
+            })
+        };
+        let both = |reads| {
+            txn(vec![
+                txn(vec![KvOp::Put(Put::default()); 10_000]),
+                txn(vec![KvOp::Range(Range::default()); reads]),
+            ])
+        };
+        assert!(check_pairs(&both(1_000)).is_ok());
+        assert!(check_pairs(&both(1_001)).is_err());
     }
 }
