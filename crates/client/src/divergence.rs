@@ -69,6 +69,11 @@ pub trait Target {
     /// a key with one that it has held in the same call.
     const BATCH_CHANGES: usize = 1;
 
+    /// Whether a write may take so long that it has to be the last of its call.
+    fn is_slow(_write: &Write) -> bool {
+        false
+    }
+
     /// Returns a verdict for each step: the ledger's, or else that of [`Step::decide`]. Unless that
     /// is `Held`, it enters the ledger in one replicated write with the edits.
     fn apply(&mut self, steps: &[Step]) -> impl Future<Output = io::Result<Vec<Verdict>>>;

@@ -43,6 +43,10 @@ pub struct Tail {
     pub range: TailRange,
     /// The database's last position in each tenure, the oldest first.
     pub tenures: Vec<DataPosition>,
+    /// Whether some of the writes may have no offset, so that only a snapshot has them all.
+    pub has_gap: bool,
+    /// The only logical database in which this copy was ever seen to have keys.
+    pub only_database: Option<u32>,
 }
 
 /// The state that a database is in.
@@ -123,6 +127,8 @@ pub struct Observation {
     pub is_hidden: bool,
     /// Whether it keeps a fence's deadline without its agent.
     pub has_fence: bool,
+    /// The first two logical databases that have keys.
+    pub databases: Vec<u32>,
     /// After [`Order::Save`]: whether the tail is on disk, or was given up.
     pub is_tail_saved: bool,
 }

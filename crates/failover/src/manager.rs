@@ -67,6 +67,8 @@ struct Database {
     /// The last order, and when it was given.
     order: Option<(Order, Time)>,
     is_busy: bool,
+    /// The last tenure that it was told to follow.
+    followed: FencingToken,
     seen: Option<Seen>,
     /// Why the last finished order failed.
     outage: Option<Outage>,
@@ -471,7 +473,10 @@ impl Manager {
             (Order::Lead { until, .. } | Order::Quiesce { until }, Some(lead)) => {
                 lead.deadline = lead.deadline.max(*until);
             }
-            (Order::Follow { .. }, _) => self.stored.end_fork(),
+            (Order::Follow { token, .. }, _) => {
+                self.database.followed = *token;
+                self.stored.end_fork();
+            }
             (Order::Save(_), _) => {
                 let seen = self.database.seen.as_ref().expect("its tail was found");
                 self.stored.begin_saving(&seen.it.log);

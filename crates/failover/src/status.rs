@@ -75,6 +75,9 @@ pub struct Status {
     /// Whether it is a former primary that is about to answer the poll in a new session.
     #[serde(default)]
     pub is_rejoining: bool,
+    /// Whether its database is silent, but not known to be dead.
+    #[serde(default)]
+    pub is_hung: bool,
     /// The histories that it knows.
     pub lineages: Vec<Lineage>,
     /// The promise that the question asked for, if it is given.

@@ -2,7 +2,7 @@
 
 mod tail;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{DataId, DataPosition, FencingToken, NodeName, Revision, ShardId, TailRange};
 use serde::{Deserialize, Serialize};
@@ -48,6 +48,9 @@ struct Identity {
     /// The last tail that was saved.
     #[serde(default)]
     saved: Option<TailRange>,
+    /// Some of the logical databases that have had keys: all, if that is only one.
+    #[serde(default)]
+    databases: BTreeSet<u32>,
 }
 
 /// An agent's memory of one database. Losing it costs the copy's vote, but no safety.
@@ -68,7 +71,8 @@ pub struct Stored {
     copy: Option<Identity>,
     /// The last tenure that the data joined.
     joined: FencingToken,
-    /// The rank of the files that it last saved as a primary without a backlog. They have no offset.
+    /// The rank of the files that it last saved as a primary without a backlog. They have no
+    /// offset.
     #[serde(default)]
     alone: Option<DataPosition>,
     /// The URLs of the peers' ports, for a start without the servers.
@@ -96,6 +100,9 @@ impl Stored {
             self.replace_copy(seen, new_id());
         }
         let copy = self.copy.as_mut().expect("it was made above");
+        if copy.databases.len() < 2 {
+            copy.databases.extend(&seen.databases);
+        }
         // A follower adopts its primary's history, which is not of this node's tenure.
         copy.fork
             .take_if(|_| matches!(seen.role, Role::Following { .. }));
@@ -149,6 +156,7 @@ impl Stored {
             fork: None,
             pin: None,
             saved: None,
+            databases: BTreeSet::new(),
         });
     }
 
@@ -275,6 +283,7 @@ mod tests {
             priority: 0,
             is_hidden: false,
             has_fence: true,
+            databases: Vec::new(),
             is_tail_saved: false,
         }
     }

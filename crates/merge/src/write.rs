@@ -72,7 +72,7 @@ pub enum Effect {
     Assign(#[serde(serialize_with = "exactly")] f64),
     /// Adds members to a set.
     Insert,
-    /// Gives the key an expiry time.
+    /// Sets or removes the key's expiry time.
     Expire,
     /// Anything else that reads and writes only this key.
     Other,

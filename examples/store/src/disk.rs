@@ -3,8 +3,10 @@
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Context, ensure};
+use quorate_client::divergence::Tails;
 use quorate_client::replica::ReplicaStorage;
 use quorate_client::{GroupName, ShardId, ShardKey};
 
@@ -12,6 +14,7 @@ use crate::log::Log;
 
 pub(crate) struct Disk {
     directory: PathBuf,
+    tails: Arc<Tails>,
     /// Keeps a second process out.
     _lock: File,
 }
@@ -36,7 +39,7 @@ fn key_of(path: &Path) -> Option<ShardKey> {
 }
 
 impl Disk {
-    pub(crate) fn open(directory: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn open(directory: &Path, tails: Arc<Tails>) -> anyhow::Result<Self> {
         let shown = directory.display();
         std::fs::create_dir_all(directory).with_context(|| format!("create `{shown}`"))?;
         let lock = File::open(directory)?;
@@ -53,6 +56,7 @@ impl Disk {
         }
         Ok(Self {
             directory: directory.to_owned(),
+            tails,
             _lock: lock,
         })
     }
@@ -83,7 +87,17 @@ impl ReplicaStorage for Disk {
     }
 
     fn delete(&self, shard: &ShardKey) -> io::Result<()> {
-        for extension in ["log", "confirmed"] {
+        // A former leader may return only after another node has got its replica.
+        if self.path(shard).exists()
+            && let Ok(log) = Log::open(&self.path(shard))
+            && let Some(range) = log.own_tenure()
+            && !self.tails.save(shard, range, log.tail(range.fork))
+        {
+            return Err(io::Error::other(
+                "cannot save the writes of a copy that is to be deleted",
+            ));
+        }
+        for extension in ["log", "confirmed", "led"] {
             match std::fs::remove_file(self.path(shard).with_extension(extension)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 removed => removed?,

@@ -325,6 +325,7 @@ impl ReplicaLog for Log {
 
     fn begin(&mut self, token: FencingToken) -> io::Result<()> {
         self.drop_incomplete()?;
+        self.note_led(token)?;
         self.write(token, vec![Change::Begin])
     }
 
@@ -348,6 +349,14 @@ impl ReplicaLog for Log {
             origin: *origin,
             outcome: *outcome,
         });
+        if from
+            .keys
+            .keys()
+            .all(|key| slots.contains(slot_of(key.as_bytes())))
+        {
+            // A merge deletes that copy, whose writes are in this one.
+            from.note_led(FencingToken::ZERO)?;
+        }
         let changes = [Change::Clear(slots), Change::Format(format)];
         self.write(
             self.position().token,

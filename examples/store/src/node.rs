@@ -65,7 +65,6 @@ pub(crate) fn stop_on(error: &io::Error) -> ! {
 /// # Errors
 /// If its disk fails, or Quorate's servers refuse it.
 pub async fn run(options: NodeOptions, stop: Arc<Notify>) -> anyhow::Result<()> {
-    let disk = Disk::open(&options.directory)?;
     let rules = options.rules.clone();
     rules.as_deref().map(read_rules).transpose()?;
     let tails = Arc::new(Tails::open(
@@ -73,6 +72,7 @@ pub async fn run(options: NodeOptions, stop: Arc<Notify>) -> anyhow::Result<()> 
         options.name.clone(),
         TAIL_LIMIT_BYTES,
     )?);
+    let disk = Disk::open(&options.directory, Arc::clone(&tails))?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let mut spec = NodeSpec::new(options.name.clone());
     spec.labels.insert("zone".to_owned(), options.zone.clone());

@@ -217,7 +217,7 @@ impl Saver {
                 let mut writer = tails.begin(&shard, tail.range);
                 match (&config.redis, &config.exec) {
                     (Some(config), _) => {
-                        let source = redis::tail::Source::open(config, &run, tail.range).await;
+                        let source = redis::tail::Source::open(config, &run, &tail).await;
                         drop(parks);
                         source?.copy(&tail, &mut writer).await?;
                     }

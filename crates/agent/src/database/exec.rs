@@ -145,6 +145,7 @@ impl Exec {
             priority: 0,
             is_hidden: false,
             has_fence: self.config.fence.is_some(),
+            databases: Vec::new(),
             is_tail_saved: false,
         })
     }

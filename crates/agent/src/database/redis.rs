@@ -102,6 +102,13 @@ impl Info {
         number.map_err(|_| io::Error::other(format!("INFO has no number `{name}`")))
     }
 
+    /// The logical databases that have keys.
+    fn databases(&self) -> impl Iterator<Item = u32> {
+        self.0
+            .lines()
+            .filter_map(|it| it.strip_prefix("db")?.split_once(":keys=")?.0.parse().ok())
+    }
+
     fn role(&self) -> io::Result<Role> {
         if self.text("role") == "master" {
             return Ok(Role::Primary);
@@ -121,7 +128,7 @@ impl Info {
         // A full sync that fails leaves the old id and offset on other data. Only the replica's
         // own offset, which falls to 0 or 1, shows that.
         let applied = self.number("slave_repl_offset").unwrap_or(offset);
-        let is_empty = !(self.0.lines()).any(|it| it.starts_with("db") && it.contains(":keys="));
+        let is_empty = self.databases().next().is_none();
         let source = ["master_replid", "rdb_last_load_keys_loaded"].map(|it| self.text(it).into());
         let offset = if applied > 1 || applied == offset {
             *vouched = Some(source);
@@ -293,6 +300,7 @@ impl Server {
             priority: priority.map_or(i32::MIN, |it| -it),
             is_hidden: self.setting("replica-announced") == Some("no"),
             has_fence: self.clocks.is_some(),
+            databases: info.databases().take(2).collect(),
             is_tail_saved: false,
         })
     }

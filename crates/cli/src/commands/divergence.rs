@@ -96,6 +96,19 @@ pub(crate) async fn steer(
     order: DivergenceOrder,
     wait: Duration,
 ) -> anyhow::Result<Divergence> {
+    let state = divergence.tail.state;
+    if order != DivergenceOrder::Abandon && state != TailState::Saved {
+        let failure = Failure::new(
+            Code::Conflict,
+            format!(
+                "divergence {} has no saved writes: its state is `{state}`",
+                divergence.id
+            ),
+        );
+        return Err(failure
+            .with_hint(format!("see `quorate divergence show {}`", divergence.id))
+            .into());
+    }
     let revision = client.steer_divergence(divergence, order).await?.revision;
     let (mut last, since) = (divergence.clone(), Instant::now());
     loop {

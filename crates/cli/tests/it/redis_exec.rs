@@ -15,8 +15,8 @@ demote) r config set min-replicas-to-write 99 ;;
 stop_following) r replicaof 127.0.0.1 0 ;;
 follow) r replicaof "${QUORATE_PRIMARY%:*}" "${QUORATE_PRIMARY##*:}" ;;
 promote) printf 'multi\nreplicaof no one\nconfig set min-replicas-to-write 0\nexec\nset token %s\n' "$QUORATE_TOKEN" | r ;;
-read_tail) sed -E 's/.*"end":(\{[^}]*\}).*/{"position":\1,"changes":[{"key":"n","effect":{"add":1},"command":["incr","n"]}]}/' "$QUORATE_INPUT" >"$QUORATE_OUTPUT" ;;
-merge) cp "$QUORATE_INPUT" merge.json; echo '{"outcome":"merged"}' >"$QUORATE_OUTPUT" ;;
+read_tail) sed -E 's/.*"end":(\{[^}]*\}).*/{"position":\1,"changes":[{"key":"n","effect":{"add":1},"command":["incr","n"]}]}/' "$QUORATE_INPUT_FILE" >"$QUORATE_OUTPUT_FILE" ;;
+merge) cp "$QUORATE_INPUT_FILE" merge.json; echo '{"outcome":"merged"}' >"$QUORATE_OUTPUT_FILE" ;;
 esac
 "#;
 

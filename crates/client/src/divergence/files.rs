@@ -5,7 +5,7 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Lines};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use quorate_merge::{Verdict, Write};
+use quorate_merge::{Outcome, Verdict, Write};
 use quorate_types::{DataPosition, TailReport};
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,8 @@ use super::refusal;
 /// The file of a tail that is saved as a snapshot.
 pub const SNAPSHOT_FILE: &str = "snapshot.rdb";
 pub(super) const WRITES_FILE: &str = "writes.jsonl";
+/// Exists from the start of a merge until its outcomes are stored.
+pub(super) const UNFINISHED_FILE: &str = "unfinished";
 /// Written last, so a directory without it is an unfinished attempt.
 pub(super) const MANIFEST_FILE: &str = "tail.json";
 
@@ -116,6 +118,7 @@ impl Drop for NewFile {
 #[derive(Debug)]
 pub struct TailReader {
     report: TailReport,
+    is_unfinished: bool,
     writes: Lines<BufReader<File>>,
     verdicts: Option<Lines<BufReader<File>>>,
 }
@@ -143,6 +146,7 @@ impl TailReader {
         };
         Ok(Self {
             report: manifest.report,
+            is_unfinished: listing == Listing::Outcomes && directory.join(UNFINISHED_FILE).exists(),
             writes: open(WRITES_FILE)?.lines(),
             verdicts,
         })
@@ -156,10 +160,13 @@ impl TailReader {
 
     /// A parser's error could quote the data.
     fn parse(&mut self, line: &str) -> Option<(Write, Verdict)> {
-        let verdict = match &mut self.verdicts {
+        let mut verdict = match &mut self.verdicts {
             Some(lines) => serde_json::from_str(&lines.next()?.ok()?).ok()?,
             None => Verdict::default(),
         };
+        if self.is_unfinished && verdict.outcome == Outcome::Held {
+            verdict.reason = "an unfinished merge may have applied it; merge again".into();
+        }
         Some((serde_json::from_str(line).ok()?, verdict))
     }
 }

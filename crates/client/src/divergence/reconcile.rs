@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use quorate_merge::{Merger, Rules};
 use quorate_types::{DataPosition, Divergence, DivergenceOrder, TailState, WriteCounts};
 
-use super::files::{Listing, Manifest, NewFile, TailReader, line_of};
+use super::files::{Listing, Manifest, NewFile, TailReader, UNFINISHED_FILE, line_of};
 use super::tails::shortened;
 use super::{Scope, Service, Tails, Target, read_rules, refusal};
 use crate::{Client, Error};
@@ -220,6 +220,9 @@ impl Manifest {
                 .map_err(|it| io::Error::other(format!("write the outcomes: {it}")))?,
             counts: WriteCounts::default(),
         };
+        if listing == Listing::Outcomes {
+            NewFile::create(path.join(UNFINISHED_FILE))?.commit()?;
+        }
         for item in TailReader::open(path, Listing::Outcomes)
             .map_err(|it| refusal(format!("read the tail: {it}")))?
         {
@@ -228,13 +231,20 @@ impl Manifest {
                 pass.flush().await?;
             }
             let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+            let is_slow = S::Target::is_slow(&write);
             pass.merger.push(write, known, now.as_millis() as u64);
+            if is_slow {
+                pass.flush().await?;
+            }
         }
         pass.flush().await?;
         if listing == Listing::Outcomes {
             pass.target.replicated().await?;
         }
         pass.verdicts.commit()?;
+        if listing == Listing::Outcomes {
+            std::fs::remove_file(path.join(UNFINISHED_FILE))?;
+        }
         Ok(pass.counts)
     }
 }

@@ -98,15 +98,12 @@ impl Manager {
 
     /// The writes that the database would lose by following the leader.
     pub(super) fn unsaved_tail(&self, now: Time) -> Option<Tail> {
-        let (seen, (leader, serving)) = (&self.database.seen.as_ref()?.it, self.leader(now)?);
-        match &seen.role {
-            // It has resynced, even if its position does not show that yet.
-            Role::Following {
-                address,
-                is_linked: true,
-            } if Some(address) == leader.status.address.as_ref() => None,
-            _ => self.stored.unsaved_tail(&seen.log, serving.token),
-        }
+        let (seen, (_, serving)) = (&self.database.seen.as_ref()?.it, self.leader(now)?);
+        // Its position may not show yet that it has resynced.
+        let has_resynced = seen.role.is_linked() && self.database.followed == serving.token;
+        self.stored
+            .unsaved_tail(&seen.log, serving.token)
+            .filter(|_| !has_resynced)
     }
 
     pub(super) fn follower_order(&self, now: Time) -> Order {

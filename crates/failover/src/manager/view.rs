@@ -24,6 +24,7 @@ impl Manager {
             polled: self.polled(now),
             is_rejoining: now < self.rejoins_until,
             is_cut_off: self.is_cut_off(now),
+            is_hung: self.is_down(now) && !self.database.is_dead(),
             is_hidden: last.is_some_and(|it| it.is_hidden),
             lineages: self.stored.lineages.clone(),
             promise: None,
@@ -118,6 +119,7 @@ impl Manager {
             let mut status = peer.status.clone();
             if !self.is_fresh(now, peer) {
                 (status.role, status.position, status.serving) = (None, None, None);
+                status.is_hung = false;
             }
             status
         };

@@ -41,15 +41,9 @@ impl Stored {
         let theirs = self.history(DataPosition { token, offset: 0 });
         let tenures = own.map(|it| self.history(it)).unwrap_or_default();
         let fork = DataPosition::last_common(&tenures, &theirs);
+        let has_gap = fork.is_some_and(|it| copy.fork.is_some() && self.may_have_gap(log, it));
         let has_diverged = match (fork, log) {
-            // Without a backlog, a primary's writes do not raise its offset.
-            (
-                Some(_),
-                Log::History {
-                    has_backlog: false, ..
-                },
-            ) if copy.fork.is_some() => true,
-            (Some(_), _) => own > fork,
+            (Some(_), _) => has_gap || own > fork,
             (None, Log::History { offset: None, .. } | Log::History { is_empty: true, .. }) => {
                 false
             }
@@ -77,7 +71,29 @@ impl Stored {
             shard: self.shard?,
             range,
             tenures,
+            has_gap,
+            only_database: copy
+                .databases
+                .first()
+                .copied()
+                .filter(|_| copy.databases.len() == 1),
         })
+    }
+
+    /// Whether this former primary has been without a backlog since a fork. Its writes of that time
+    /// have raised no offset.
+    fn may_have_gap(&self, log: &Log, fork: DataPosition) -> bool {
+        let Log::History {
+            id, has_backlog, ..
+        } = log
+        else {
+            return false;
+        };
+        let was_copied = self
+            .lineages
+            .iter()
+            .any(|it| it.fork.parent.as_ref() == Some(id));
+        !has_backlog || self.alone > Some(fork) && !was_copied
     }
 
     /// Call it before the driver is told to save a tail.

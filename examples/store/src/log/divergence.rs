@@ -2,10 +2,13 @@
 
 use std::io;
 
-use quorate_client::divergence::{self, Effect, Found, Outcome, Scope, Step, Verdict, Write};
-use quorate_client::{DataPosition, ShardKey};
+use quorate_client::divergence::{
+    self, Effect, Found, Outcome, Scope, Step, TailRange, Verdict, Write,
+};
+use quorate_client::{DataPosition, FencingToken, ShardKey};
 
 use super::{Change, Entry, Log, decode, encode};
+use crate::disk::replace_file;
 
 impl Log {
     /// The last position of each tenure.
@@ -22,6 +25,28 @@ impl Log {
             .map(|it| it.at)
             .rfind(|it| *it <= at)
             .unwrap_or_default()
+    }
+
+    pub(super) fn note_led(&self, token: FencingToken) -> io::Result<()> {
+        replace_file(
+            &self.path.with_extension("led"),
+            token.to_string().as_bytes(),
+        )
+    }
+
+    /// The last tenure, if this copy led it. It has met no successor since, so the fork may be
+    /// anywhere in that. A merge supersedes the writes that have survived.
+    pub(crate) fn own_tenure(&self) -> Option<TailRange> {
+        let (led, end) = (
+            std::fs::read_to_string(self.path.with_extension("led")).ok()?,
+            self.end(),
+        );
+        let fork = self.last_until(DataPosition { offset: 0, ..end });
+        (led == end.token.to_string()).then_some(TailRange {
+            fork,
+            end,
+            successor: FencingToken::ZERO,
+        })
     }
 
     /// The writes after a fork that clients were told of before they were replicated.

@@ -35,8 +35,8 @@ async fn run<T: DeserializeOwned + 'static>(
     fs::write(&from, input.to_string())?;
     let variables = [
         ("QUORATE_NODE", node.to_string()),
-        ("QUORATE_INPUT", from.display().to_string()),
-        ("QUORATE_OUTPUT", to.display().to_string()),
+        ("QUORATE_INPUT_FILE", from.display().to_string()),
+        ("QUORATE_OUTPUT_FILE", to.display().to_string()),
     ];
     if let Err(why) = run_command(words, &variables, config.timeout()).await {
         // Its output may have data, which the servers must not get.
@@ -45,7 +45,8 @@ async fn run<T: DeserializeOwned + 'static>(
             "`exec.{name}` fails; the agent's log says why"
         )));
     }
-    let output = File::open(&to).map_err(|_| refusal("has not written QUORATE_OUTPUT".into()))?;
+    let output =
+        File::open(&to).map_err(|_| refusal("has not written QUORATE_OUTPUT_FILE".into()))?;
     let values = serde_json::Deserializer::from_reader(BufReader::new(output)).into_iter();
     Ok(values.map(move |it| {
         it.map_err(|why| refusal(format!("has written an invalid line {}", why.line())))

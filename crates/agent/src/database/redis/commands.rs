@@ -7,7 +7,7 @@ const LEDGER_PREFIX: &str = "quorate:merged:";
 /// Lua passes at most 8,000 arguments.
 const WORDS_MAX: usize = 5_000;
 /// These read and write only the key after their name, and have no time in their arguments.
-const SINGLE_KEY: [&str; 31] = [
+const SINGLE_KEY: [&str; 30] = [
     "APPEND",
     "BITFIELD",
     "GEOADD",
@@ -19,7 +19,6 @@ const SINGLE_KEY: [&str; 31] = [
     "LREM",
     "LSET",
     "LTRIM",
-    "PERSIST",
     "PFADD",
     "RPOP",
     "RPUSH",
@@ -88,6 +87,7 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
         ("HINCRBY", [_, field, amount]) | ("ZINCRBY", [_, amount, field]) => {
             whole(Some(field), add(amount, 1.0))
         }
+        ("PERSIST", _) => whole(None, Effect::Expire),
         ("SADD", _) => whole(None, Effect::Insert),
         ("PEXPIREAT", [key, time, ..]) => {
             vec![expiring(part(&name, &[key, time], None, Effect::Expire))]
@@ -161,6 +161,17 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
     }
 }
 
+/// Whether a change can take time in proportion to its key's size.
+pub(super) fn is_linear(change: &Change) -> bool {
+    let is_quick = |name: &Blob| {
+        [
+            "SET", "HSET", "HDEL", "SREM", "ZREM", "UNLINK", "LPUSH", "RPUSH",
+        ]
+        .contains(&&*name.text())
+    };
+    change.effect == Effect::Other && !change.command.first().is_some_and(is_quick)
+}
+
 /// Notes the expiry time in a command's last word.
 fn expiring(mut change: Change) -> Change {
     change.expires_at_ms = change
@@ -168,14 +179,6 @@ fn expiring(mut change: Change) -> Change {
         .last()
         .map(|it| it.text().parse().unwrap_or(0));
     change
-}
-
-/// Whether the key certainly exists after a change.
-pub(super) fn creates_key(change: &Change) -> bool {
-    matches!(
-        change.effect,
-        Effect::Add(_) | Effect::Assign(_) | Effect::Insert | Effect::Expire
-    ) || ["SET", "HSET", "APPEND", "LPUSH", "RPUSH", "XADD"].contains(&&*change.command[0].text())
 }
 
 /// The options and the pairs of a `ZADD`, unless an option could keep a higher score out.

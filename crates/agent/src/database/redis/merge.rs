@@ -4,12 +4,12 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use quorate_client::divergence::{
-    Edit, Effect, KeyFilter, Outcome, Plan, Scope, Service, Step, Strategy, Target, Verdict,
+    Edit, Effect, KeyFilter, Outcome, Plan, Scope, Service, Step, Strategy, Target, Verdict, Write,
 };
 use quorate_client::{DataPosition, ShardKey};
 use tokio::sync::watch;
 
-use super::commands::{ledger_entry, ledger_key};
+use super::commands::{is_linear, ledger_entry, ledger_key};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{Info, in_time};
 use crate::database::Published;
@@ -81,6 +81,12 @@ impl Service for RedisService {
 
     async fn connect(&self, mut scope: Scope) -> io::Result<RedisTarget> {
         let primary = Primary::of(&self.published, &scope.shard)?;
+        let view = self.published.borrow().view.clone();
+        let hung = view.peers.iter().chain([&view.own]).find(|it| it.is_hung);
+        if let Some(hung) = hung.filter(|_| self.config.merge_check.is_some()) {
+            let why = format!("{} hangs, and `merge_check` may be the cause", hung.node);
+            return Err(io::Error::other(why));
+        }
         // After a cold start, the fork's offset can be one of another stream.
         scope.fork.take_if(|fork| {
             !primary
@@ -116,7 +122,11 @@ fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit) {
     let change = &edit.change;
     let action = match (edit.merge, change.effect) {
         // The leader's own writes to the key must not expire sooner.
-        (merge, Effect::Expire) if merge != Strategy::Unchanged => "extend",
+        (merge, Effect::Expire)
+            if merge != Strategy::Unchanged && change.command[0].0 != b"PERSIST" =>
+        {
+            "extend"
+        }
         (_, Effect::Add(_)) => "add",
         (Strategy::Max, _) => "max",
         (Strategy::Union, _) => "union",
@@ -279,6 +289,10 @@ impl RedisTarget {
 impl Target for RedisTarget {
     /// Other clients wait while the script runs.
     const BATCH_CHANGES: usize = 8;
+
+    fn is_slow(write: &Write) -> bool {
+        write.changes.iter().any(is_linear)
+    }
 
     async fn apply(&mut self, steps: &[Step]) -> io::Result<Vec<Verdict>> {
         // Each conflict takes a key out of the watched ones, unless another node merges this tail.

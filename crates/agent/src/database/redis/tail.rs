@@ -1,13 +1,12 @@
 //! Gets the diverged writes out of a parked server.
 
-use std::collections::BTreeMap;
 use std::io;
 
 use quorate_client::divergence::{Blob, Change, TailRange, TailWriter, Write};
 use quorate_client::{DataPosition, FencingToken};
 use quorate_failover::{Role, Tail};
 
-use super::commands::{creates_key, ledger_entry};
+use super::commands::ledger_entry;
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{FENCE, Info, PAUSE, in_time};
 use crate::database::config::RedisConfig;
@@ -17,16 +16,12 @@ use crate::resp::{Connection, Frame, Pipeline, text_of};
 const LOOK_BACK_BYTES: u64 = 4 << 20;
 /// The expiry times of the keys in so much of the stream are read at once.
 const CHUNK_BYTES: u64 = 16 << 10;
-/// So many keys tell one database from others, which may have a few of the same names.
-const PROOFS_MIN: usize = 8;
 /// `PEXPIRETIME` of a key that does not exist.
 const MISSING: i64 = -2;
 
 pub(in crate::database) struct Source {
     control: Connection,
     stream: Stream,
-    /// The databases that have keys.
-    databases: Vec<u32>,
 }
 
 impl Source {
@@ -35,7 +30,7 @@ impl Source {
     pub(in crate::database) async fn open(
         config: &RedisConfig,
         run: &str,
-        range: TailRange,
+        tail: &Tail,
     ) -> io::Result<Self> {
         in_time(async {
             let login = config.login();
@@ -43,17 +38,15 @@ impl Source {
             let mut replica = Connection::open(&config.address, &login).await?;
             replica.call(&["REPLCONF", "capa", "eof"]).await?;
             let info = Info(text_of(
-                &control
-                    .call(&["INFO", "server", "replication", "keyspace"])
-                    .await?,
+                &control.call(&["INFO", "server", "replication"]).await?,
             ));
             if info.text("run_id") != run || info.role()? != Role::Parked {
                 return Err(io::Error::other(
                     "the server has restarted, or is not parked",
                 ));
             }
-            let TailRange { fork, end, .. } = range;
-            let has_range = fork.token > FencingToken::ZERO && fork < end;
+            let fork = tail.range.fork;
+            let has_range = fork.token > FencingToken::ZERO && !tail.has_gap;
             let start = backlog_start(&info).filter(|it| has_range && *it <= fork.offset);
             let after = start.map(|it| it.max(fork.offset.saturating_sub(LOOK_BACK_BYTES)));
             let pause = ["CLIENT", "PAUSE", &PAUSE.as_millis().to_string(), "WRITE"];
@@ -66,17 +59,9 @@ impl Source {
             control.call_all(&[&["PING"]]).await?;
             control.call(&["REPLICAOF", "127.0.0.1", "0"]).await?;
             control.call(&["CLIENT", "UNPAUSE"]).await?;
-            let number = |line: &str| {
-                line.strip_prefix("db")?
-                    .split_once(":keys=")?
-                    .0
-                    .parse()
-                    .ok()
-            };
             Ok(Self {
                 control,
                 stream: stream?,
-                databases: info.0.lines().filter_map(number).collect(),
             })
         })
         .await
@@ -109,7 +94,10 @@ impl Source {
                 writes.extend(Some(write).filter(|it| !it.changes.is_empty()));
             }
             let mut changes: Vec<_> = writes.iter_mut().flat_map(|it| &mut it.changes).collect();
-            self.find_database(&mut changes).await?;
+            // Redis sends `SELECT` only when the database changes, so one shows a second database.
+            if let Some(db) = tail.only_database.filter(|_| self.stream.db == UNKNOWN_DB) {
+                changes.iter_mut().for_each(|it| it.db = db);
+            }
             self.add_expiry_times(&mut changes).await?;
             writes.iter().try_for_each(|it| writer.push(it))?;
         }
@@ -138,38 +126,6 @@ impl Source {
             .chunks(2)
             .map(time)
             .collect()
-    }
-
-    /// Redis sends `SELECT` only when the database changes. Without one, the changes are of the
-    /// only database that has their keys, if enough of those were created by them.
-    async fn find_database(&mut self, changes: &mut [&mut Change]) -> io::Result<()> {
-        let count = changes.partition_point(|it| it.db == UNKNOWN_DB);
-        let (changes, mut candidates) = (&mut changes[..count], Vec::new());
-        let must_exist: BTreeMap<_, _> = changes
-            .iter()
-            .map(|it| (&it.key, creates_key(it)))
-            .collect();
-        for db in self.databases.clone() {
-            let times = self
-                .expiry_times(must_exist.keys().map(|key| (db, *key)))
-                .await?;
-            let found: Vec<_> = must_exist
-                .values()
-                .zip(times)
-                .filter(|(_, it)| *it != Some(MISSING))
-                .collect();
-            let proofs = found.iter().filter(|(must, _)| **must).count();
-            candidates.extend((!found.is_empty()).then_some((db, proofs)));
-        }
-        let db = match (&candidates[..], &self.databases[..]) {
-            ([(db, PROOFS_MIN..)], _) | ([(db, 1..)], [_]) => *db,
-            _ => return Ok(()),
-        };
-        changes.iter_mut().for_each(|it| it.db = db);
-        if self.stream.db == UNKNOWN_DB {
-            self.stream.db = db;
-        }
-        Ok(())
     }
 
     async fn add_expiry_times(&mut self, changes: &mut [&mut Change]) -> io::Result<()> {
