@@ -53,9 +53,7 @@ impl Links {
     /// The host of the process that has connected from one port to another.
     fn owner(&self, from: u16, to: u16, since: Instant) -> Option<Host> {
         let ends = format!(":{from:04X} 0100007F:{to:04X} ");
-        // The table can skip a line while other sockets close.
-        let table = Some(sockets_since(since)).filter(|it| it.contains(&ends));
-        let table = table.unwrap_or_else(|| sockets_since(Instant::now()));
+        let table = sockets_since(since);
         let inode = table
             .lines()
             .find(|it| it.contains(&ends))?
