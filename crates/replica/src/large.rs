@@ -192,7 +192,7 @@ impl Replica {
         out: &mut Vec<Output>,
     ) {
         // A restart repeats its work, so it brings the next snapshot nearer.
-        let bytes = self.config.apply_effort_max.saturating_mul(EFFORT_BYTES);
+        let bytes = self.config.apply_effort_max.min(1_000) * EFFORT_BYTES;
         self.applied.pace.applied(bytes as u64, now);
         let Body::Command(envelope) = &entry.body else {
             unreachable!("only commands are handed over")
