@@ -114,6 +114,12 @@ pub struct Pipeline {
 }
 
 impl Pipeline {
+    fn of(commands: &[&[&str]]) -> Self {
+        let mut pipeline = Self::default();
+        commands.iter().for_each(|words| pipeline.push(words));
+        pipeline
+    }
+
     /// Adds a command.
     pub fn push(&mut self, words: &[impl AsRef<[u8]>]) {
         let words: Vec<_> = words
@@ -193,9 +199,7 @@ impl Connection {
     /// # Errors
     /// The connection has ended.
     pub async fn send(&mut self, commands: &[&[&str]]) -> io::Result<()> {
-        let mut pipeline = Pipeline::default();
-        commands.iter().for_each(|words| pipeline.push(words));
-        self.write(&pipeline.bytes).await
+        self.write(&Pipeline::of(commands).bytes).await
     }
 
     /// Returns a reply for each command. The server's refusals are among them.
@@ -231,15 +235,15 @@ impl Connection {
         &mut self,
         commands: &[&[&str]],
     ) -> io::Result<Vec<io::Result<Frame>>> {
-        self.send(commands).await?;
-        let mut replies = Vec::new();
-        for words in commands {
-            replies.push(match self.read().await? {
+        let replies = self.run(Pipeline::of(commands)).await?;
+        let results = replies
+            .into_iter()
+            .zip(commands)
+            .map(|(reply, words)| match reply {
                 Frame::Error(why) => Err(io::Error::other(format!("{}: {why}", words[0]))),
                 frame => Ok(frame),
             });
-        }
-        Ok(replies)
+        Ok(results.collect())
     }
 }
 

@@ -42,15 +42,13 @@ impl Scope {
     /// Whether a merged write was one of this tail's, and so does not count as a change of its key.
     #[must_use]
     pub fn contains(&self, position: DataPosition) -> bool {
-        self.tenures
-            .iter()
-            .any(|it| it.token == position.token && *it >= position)
+        position.is_in(&self.tenures)
     }
 }
 
-/// A replicated service, as a node with a tail sees it. Give each call a timeout. Errors are shown
-/// to operators, so they must not contain data. An error of kind `InvalidInput` ends the order;
-/// after any other, it is tried again.
+/// How a node reaches its service's current leader to merge a tail. Give each call a timeout.
+/// Errors are shown to operators, so they must not contain data. An error of kind `InvalidInput`
+/// fails the merge; any other error is retried.
 pub trait Service {
     /// A connection to a leader.
     type Target: Target;

@@ -48,7 +48,7 @@ struct Identity {
     /// The last tail that was saved.
     #[serde(default)]
     saved: Option<TailRange>,
-    /// Some of the logical databases that have had keys: all, if that is only one.
+    /// The logical databases seen with keys. Tracking stops once there are two.
     #[serde(default)]
     databases: BTreeSet<u32>,
 }

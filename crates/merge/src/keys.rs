@@ -4,12 +4,11 @@ use fastbloom::BloomFilter;
 
 use crate::write::{Change, Effect};
 
-/// 4 MiB. With a million keys in it, about four of a million others seem to be in it too.
+/// 4 MiB. With a million keys, the false positive rate is about four in a million.
 const BITS: usize = 1 << 25;
 const HASHES: u32 = 8;
 
-/// The keys that some changes have touched. It can err only by naming a key too many, which holds a
-/// write for a person.
+/// A Bloom filter of changed keys. A false positive is safe: it only holds a write.
 #[derive(Debug, Default)]
 pub struct KeyFilter {
     keys: Option<BloomFilter>,

@@ -72,11 +72,7 @@ impl Merger {
 
     /// Adds a write, with its verdict from the last complete merge.
     pub fn push(&mut self, write: Write, known: Verdict, now_ms: u64) {
-        let position = write.position;
-        let has_survived = self
-            .history
-            .iter()
-            .any(|it| it.token == position.token && *it >= position);
+        let has_survived = write.position.is_in(&self.history);
         if !has_survived
             && (write.is_merge || matches!(known.outcome, Outcome::Discarded | Outcome::Superseded))
         {

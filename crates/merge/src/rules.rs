@@ -66,7 +66,7 @@ impl Rule {
         [&self.min, &self.max].map(|it| it.as_ref().map(|it| *it.get_ref()))
     }
 
-    /// Returns its pattern, or where its mistake is, and which.
+    /// Returns the compiled pattern, or the byte offset and cause of a mistake.
     fn check(
         &self,
         earlier: &[(Wildcard<'static>, Self)],
@@ -82,7 +82,7 @@ impl Rule {
             return Err((bound.span().start, cause.into()));
         }
         let (at, keys) = (self.keys.span().start, self.keys.get_ref());
-        // Its bounds would silently not apply.
+        // Refuse a rule that an earlier one shadows: its bounds would never be checked.
         let hides = |(pattern, rule): &&(Wildcard<'_>, Self)| {
             let is_plain = !rule.keys.get_ref().contains(['?', '\\']);
             (rule.db.is_none() || rule.db == self.db)

@@ -143,7 +143,7 @@ impl Write {
         }
     }
 
-    /// A word costs a leader about as much as a kilobyte of its content.
+    /// Its size, with each argument counted as at least 1 KiB: many small ones are slow too.
     pub(crate) fn cost_bytes(&self) -> usize {
         self.changes
             .iter()

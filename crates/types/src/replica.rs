@@ -22,6 +22,14 @@ pub struct DataPosition {
 }
 
 impl DataPosition {
+    /// Whether a history contains this position. `history` lists the last position of each tenure.
+    #[must_use]
+    pub fn is_in(self, history: &[Self]) -> bool {
+        history
+            .iter()
+            .any(|end| end.token == self.token && *end >= self)
+    }
+
     /// Where two histories fork. Each lists the last position of its tenures.
     #[must_use]
     pub fn last_common(ours: &[Self], theirs: &[Self]) -> Option<Self> {

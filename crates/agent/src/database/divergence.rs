@@ -237,7 +237,7 @@ impl Saver {
             done.send(result)
         })?;
         self.attempt = Some(attempt);
-        // It fails when the sender is dropped, which is the signal.
+        // The thread drops `parks` once the database is parked again.
         let _ = parked.await;
         Ok(())
     }

@@ -67,7 +67,7 @@ enum Verb {
         /// Number of the divergence.
         #[arg(required_unless_present = "directory")]
         id: Option<u64>,
-        /// Read this directory of a tail instead, without the servers.
+        /// Read the saved writes from this directory, without contacting the servers.
         #[arg(long, value_name = "DIR", conflicts_with = "id")]
         directory: Option<PathBuf>,
         /// Only the held writes.

@@ -19,7 +19,7 @@ impl Client {
         Ok(list.await?.divergences)
     }
 
-    /// Gives a divergence's node an order. That has finished it once the divergence's
+    /// Gives a divergence's node an order. The order is finished once the divergence's
     /// `tail.answered` is the returned revision.
     ///
     /// # Errors

@@ -158,7 +158,7 @@ impl TailReader {
         &self.report
     }
 
-    /// A parser's error could quote the data.
+    /// Returns no parse error, because its message could quote users' data.
     fn parse(&mut self, line: &str) -> Option<(Write, Verdict)> {
         let mut verdict = match &mut self.verdicts {
             Some(lines) => serde_json::from_str(&lines.next()?.ok()?).ok()?,

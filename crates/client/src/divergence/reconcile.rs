@@ -121,11 +121,12 @@ impl Manifest {
             return false;
         }
         let settled = self.settle(service).await;
+        let may_be_automatic = !self.is_merged && !self.is_refused && settled.is_ok();
+        if pending.is_none() && !may_be_automatic {
+            return false;
+        }
         let rules = rules.map_or_else(|| Err(refusal("its node has no rules file")), read_rules);
-        let is_due = !self.is_merged
-            && !self.is_refused
-            && settled.is_ok()
-            && rules.as_ref().is_ok_and(Rules::is_automatic);
+        let is_due = may_be_automatic && rules.as_ref().is_ok_and(Rules::is_automatic);
         let Some((order, revision)) =
             pending.or(is_due.then_some((DivergenceOrder::Merge, self.report.answered)))
         else {
@@ -141,10 +142,10 @@ impl Manifest {
             self.pass(path, order, rules, service).await
         };
         let passed = passed.await;
-        if !passed
+        let will_retry = passed
             .as_ref()
-            .is_err_and(|it| it.kind() != io::ErrorKind::InvalidInput)
-        {
+            .is_err_and(|it| it.kind() != io::ErrorKind::InvalidInput);
+        if !will_retry {
             self.report.answered = revision;
             self.is_refused |= passed.is_err();
         }

@@ -22,7 +22,7 @@ pub struct Tails {
     directory: PathBuf,
     pub(super) node: NodeName,
     limit_bytes: u64,
-    /// Also those that could not be saved.
+    /// All tails by directory, including those that could not be saved.
     manifests: Mutex<BTreeMap<PathBuf, Manifest>>,
     pub(super) added: Notify,
 }

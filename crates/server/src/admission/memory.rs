@@ -42,7 +42,7 @@ pub(crate) struct Memory {
     /// The last reading. Memory that an answer has freed stays with the process at first.
     resident: AtomicU64,
     peers: PeerFullness,
-    /// Reported in the same byte.
+    /// Apply lag, which is reported to peers in the same byte as memory use.
     pub(super) lag: Lag,
 }
 

@@ -51,7 +51,7 @@ async fn follow_memory(api: &ApiState) {
     }
 }
 
-/// Samples how long committed entries wait to be applied. It rests while the log does.
+/// Samples how long committed entries wait to be applied. It sleeps while nothing is applied.
 async fn follow_lag(api: &ApiState) {
     let mut changes = api.publisher.changes();
     while changes.changed().await.is_ok() {

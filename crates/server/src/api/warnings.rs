@@ -48,6 +48,17 @@ fn of_mode(overload: &Overload) -> Option<Warning> {
     Some(Warning::new(code, message))
 }
 
+/// "3 shards are stuck; see `quorate shards list`", or `None` if the count is 0.
+fn of_count(code: &str, count: u32, noun: &str, state: &str, command: &str) -> Option<Warning> {
+    let are = if count == 1 { " is" } else { "s are" };
+    (count > 0).then(|| {
+        Warning::new(
+            code,
+            format!("{count} {noun}{are} {state}; see `quorate {command}`"),
+        )
+    })
+}
+
 fn of_shards(health: ShardHealth) -> impl Iterator<Item = Warning> {
     let counts = [
         ("shards_leaderless", health.leaderless, "without a leader"),
@@ -58,14 +69,9 @@ fn of_shards(health: ShardHealth) -> impl Iterator<Item = Warning> {
         ),
         ("shards_stuck", health.stuck, "stuck in a move"),
     ];
-    let counts = counts.into_iter().filter(|(_, count, _)| *count > 0);
-    counts.map(|(code, count, what)| {
-        let shards = if count == 1 { "shard is" } else { "shards are" };
-        Warning::new(
-            code,
-            format!("{count} {shards} {what}; see `quorate shards list`"),
-        )
-    })
+    counts
+        .into_iter()
+        .filter_map(|(code, count, state)| of_count(code, count, "shard", state, "shards list"))
 }
 
 fn of_divergences((open, unsaved): (u32, u32)) -> impl Iterator<Item = Warning> {
@@ -77,48 +83,36 @@ fn of_divergences((open, unsaved): (u32, u32)) -> impl Iterator<Item = Warning> 
             "not saved, which keeps a replica out",
         ),
     ];
-    let counts = counts.into_iter().filter(|(_, count, _)| *count > 0);
-    counts.map(|(code, count, what)| {
-        let are = if count == 1 { " is" } else { "s are" };
-        Warning::new(
-            code,
-            format!("{count} divergence{are} {what}; see `quorate divergence list`"),
-        )
+    counts.into_iter().filter_map(|(code, count, state)| {
+        of_count(code, count, "divergence", state, "divergence list")
     })
 }
 
 fn of_operations(health: OperationHealth) -> impl Iterator<Item = Warning> {
-    let counts = [
-        (
+    let warnings = [
+        of_count(
             "operations_paused",
             health.paused,
             "operation",
             "paused",
-            "list",
+            "op list",
         ),
-        (
+        of_count(
             "agents_missing",
             health.agents_missing,
             "agent",
             "missing",
-            "agents --all",
+            "op agents --all",
         ),
-        (
+        of_count(
             "nodes_unhealthy",
             health.nodes_unhealthy,
             "node",
             "unhealthy",
-            "agents",
+            "op agents",
         ),
     ];
-    let counts = counts.into_iter().filter(|(_, count, ..)| *count > 0);
-    counts.map(|(code, count, thing, what, verb)| {
-        let are = if count == 1 { " is" } else { "s are" };
-        Warning::new(
-            code,
-            format!("{count} {thing}{are} {what}; see `quorate op {verb}`"),
-        )
-    })
+    warnings.into_iter().flatten()
 }
 
 fn of_planner(fault: PlannerFault) -> Warning {

@@ -6,7 +6,7 @@ use quorate_client::{DataPosition, FencingToken, ShardId};
 const LEDGER_PREFIX: &str = "quorate:merged:";
 /// Lua passes at most 8,000 arguments.
 const WORDS_MAX: usize = 5_000;
-/// These read and write only the key after their name, and have no time in their arguments.
+/// Commands that touch only the key in their first argument, and set no expiry time.
 const SINGLE_KEY: [&str; 30] = [
     "APPEND",
     "BITFIELD",
@@ -45,7 +45,7 @@ pub(super) fn ledger_key(shard: ShardId, token: FencingToken) -> String {
     format!("{LEDGER_PREFIX}{shard}:{token}")
 }
 
-/// The write whose outcome a change records in a ledger.
+/// If the change sets a ledger field, returns the position of the write that the field is for.
 pub(super) fn ledger_entry(change: &Change) -> Option<DataPosition> {
     let key = str::from_utf8(change.key.0.strip_prefix(LEDGER_PREFIX.as_bytes())?).ok()?;
     let token = FencingToken(key.split_once(':')?.1.parse().ok()?);
@@ -149,7 +149,7 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
             .map(|it| part("UNLINK", &[it], None, Effect::Other))
             .collect(),
         (name, _) if SINGLE_KEY.contains(&name) => whole(None, Effect::Other),
-        // It may be `FLUSHDB` under another name.
+        // An unknown command without a key may be a renamed `FLUSHDB`.
         (_, rest)
             if rest
                 .iter()

@@ -18,7 +18,7 @@ use crate::database::divergence::Primary;
 use crate::resp::{Connection, Frame, Pipeline, text_of};
 
 const SCRIPT: &str = include_str!("merge.lua");
-/// A check that takes longer for a batch could cost each primary its tenure in turn.
+/// Time limit for a batch with `merge_check`. Retrying a slower one could cause repeated failovers.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(1);
 const WAIT_MS: &str = "5000";
 
@@ -34,9 +34,9 @@ pub(in crate::database) struct RedisTarget {
     scope: Scope,
     connection: Connection,
     script: String,
-    /// The primary's writes since the fork, and the keys that they have changed.
+    /// The primary's replication stream from the fork on, and the keys changed in it so far.
     since_fork: Option<(Stream, KeyFilter)>,
-    /// A ledger that this pass has used.
+    /// The key of a ledger that this pass has used; `replicated` writes to it before `WAIT`.
     ledger: Option<String>,
 }
 
@@ -88,12 +88,7 @@ impl Service for RedisService {
             return Err(io::Error::other(why));
         }
         // After a cold start, the fork's offset can be one of another stream.
-        scope.fork.take_if(|fork| {
-            !primary
-                .history
-                .iter()
-                .any(|it| it.token == fork.token && it >= fork)
-        });
+        scope.fork.take_if(|fork| !fork.is_in(&primary.history));
         // The check comes first, so that errors have its own line numbers.
         let script = match self.config.read_check()? {
             Some(check) => format!("local function check(changes, redis) {check}\nend\n{SCRIPT}"),
@@ -223,8 +218,8 @@ impl RedisTarget {
         Ok(())
     }
 
-    /// Ends the order if the service's check stalls the primary. A primary that is only cut off
-    /// does not answer `BUSY`.
+    /// Runs the merge script. If `merge_check` makes it slow, returns an error that stops retries.
+    /// After a timeout, a `BUSY` reply to `PING` tells a hung script from a network fault.
     async fn run_script(&mut self, pipeline: Pipeline) -> io::Result<Frame> {
         let since = Instant::now();
         let reply = run(&mut self.connection, pipeline).await;

@@ -24,7 +24,7 @@ const MARK_BYTES: usize = 40;
 
 pub(super) struct Stream {
     reader: Box<dyn AsyncBufRead + Unpin>,
-    /// With the time of its last use.
+    /// Sends keep-alives; the time is that of the last one.
     writer: Option<(Box<dyn AsyncWrite + Unpin>, Instant)>,
     /// The offset of the last byte that was read.
     pub(super) offset: u64,
@@ -185,7 +185,7 @@ impl Stream {
             offset: 0,
             db: UNKNOWN_DB,
         };
-        // Those bytes could be part of a value. Then whole commands do not follow.
+        // The match could be inside a value, so accept it only if the rest parses as commands.
         while rest.offset < end {
             if rest.next().await.is_err() {
                 return Ok(());

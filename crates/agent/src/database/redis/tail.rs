@@ -14,7 +14,7 @@ use crate::resp::{Connection, Frame, Pipeline, text_of};
 
 /// How far before the fork the stream is searched for its last `SELECT`.
 const LOOK_BACK_BYTES: u64 = 4 << 20;
-/// The expiry times of the keys in so much of the stream are read at once.
+/// Expiry times are fetched in one round trip for each chunk of the stream.
 const CHUNK_BYTES: u64 = 16 << 10;
 /// `PEXPIRETIME` of a key that does not exist.
 const MISSING: i64 = -2;
@@ -50,12 +50,13 @@ impl Source {
             let start = backlog_start(&info).filter(|it| has_range && *it <= fork.offset);
             let after = start.map(|it| it.max(fork.offset.saturating_sub(LOOK_BACK_BYTES)));
             let pause = ["CLIENT", "PAUSE", &PAUSE.as_millis().to_string(), "WRITE"];
-            // The first is refused without the module.
+            // Error replies are ignored, because `QUORATE.FENCE` fails without the module.
             control
                 .call_all(&[&[FENCE, "0"], &pause, &["REPLICAOF", "NO", "ONE"]])
                 .await?;
             let stream = Stream::request(replica, &info, after).await;
-            // The answer can take seconds. After this round trip, the server has read the request.
+            // The reply to `PSYNC` can take seconds, so do not wait for it. A `PING` gives the
+            // server time to read the `PSYNC` before it is parked again.
             control.call_all(&[&["PING"]]).await?;
             control.call(&["REPLICAOF", "127.0.0.1", "0"]).await?;
             control.call(&["CLIENT", "UNPAUSE"]).await?;
@@ -94,7 +95,8 @@ impl Source {
                 writes.extend(Some(write).filter(|it| !it.changes.is_empty()));
             }
             let mut changes: Vec<_> = writes.iter_mut().flat_map(|it| &mut it.changes).collect();
-            // Redis sends `SELECT` only when the database changes, so one shows a second database.
+            // Redis sends `SELECT` only when the database changes, so a `SELECT` in the tail
+            // suggests that several are in use.
             if let Some(db) = tail.only_database.filter(|_| self.stream.db == UNKNOWN_DB) {
                 changes.iter_mut().for_each(|it| it.db = db);
             }
