@@ -86,12 +86,16 @@ fn check_txn(txn: &Txn, ops_max: usize) -> Result<(), KvError> {
 #[derive(Default)]
 struct Writes<'a> {
     puts: BTreeSet<&'a [u8]>,
-    deletes: Vec<&'a KeyRange>,
+    deleted_keys: BTreeSet<&'a [u8]>,
+    deleted_ranges: Vec<&'a KeyRange>,
 }
 
 impl<'a> Writes<'a> {
     fn put(&mut self, key: &'a [u8]) -> Result<(), KvError> {
-        if !self.puts.insert(key) || self.deletes.iter().any(|range| is_hit(range, key)) {
+        if !self.puts.insert(key)
+            || self.deleted_keys.contains(key)
+            || self.deleted_ranges.iter().any(|range| is_hit(range, key))
+        {
             return Err(KvError::DuplicateKey);
         }
         Ok(())
@@ -110,8 +114,13 @@ fn is_hit(range: &KeyRange, key: &[u8]) -> bool {
 fn check_writes(ops: &[KvOp]) -> Result<Writes<'_>, KvError> {
     let mut writes = Writes::default();
     for op in ops {
-        if let KvOp::DeleteRange(delete) = op {
-            writes.deletes.push(&delete.range);
+        let KvOp::DeleteRange(delete) = op else {
+            continue;
+        };
+        if delete.range.range_end.is_empty() {
+            writes.deleted_keys.insert(&delete.range.key);
+        } else {
+            writes.deleted_ranges.push(&delete.range);
         }
     }
     for op in ops {
@@ -124,8 +133,10 @@ fn check_writes(ops: &[KvOp]) -> Result<Writes<'_>, KvError> {
         for key in failure.puts.difference(&success.puts) {
             writes.put(key)?;
         }
-        writes.deletes.extend(success.deletes);
-        writes.deletes.extend(failure.deletes);
+        for branch in [success, failure] {
+            writes.deleted_keys.extend(branch.deleted_keys);
+            writes.deleted_ranges.extend(branch.deleted_ranges);
+        }
     }
     for op in ops {
         if let KvOp::Put(put) = op {

@@ -1,6 +1,8 @@
 //! How much an operation finds, worked out before it runs, so that a server can admit or refuse it.
 
-use super::{KeyRange, KeyValue, KvOp, KvStore, Put, Range};
+use std::collections::BTreeMap;
+
+use super::{KeyRange, KeyValue, KvOp, KvStore, Range};
 
 /// What a key of an answer takes beside its bytes, while the answer is built.
 const ANSWER_KEY_BYTES: usize = 256;
@@ -64,7 +66,7 @@ impl KvStore {
             store: self,
             keys_max,
             enough,
-            puts: Vec::new(),
+            puts: BTreeMap::new(),
         };
         estimate.of(op)
     }
@@ -74,8 +76,8 @@ struct Estimate<'a> {
     store: &'a KvStore,
     keys_max: usize,
     enough: usize,
-    /// The puts so far, which a later read of the same transaction may return.
-    puts: Vec<&'a Put>,
+    /// The longest value put for each key so far, which a later read may return.
+    puts: BTreeMap<&'a [u8], usize>,
 }
 
 impl<'a> Estimate<'a> {
@@ -84,7 +86,8 @@ impl<'a> Estimate<'a> {
             KvOp::Range(read) if read.count_only => Some(0),
             KvOp::Range(read) => self.of_read(read),
             KvOp::Put(put) => {
-                self.puts.push(put);
+                let longest = self.puts.entry(&put.key).or_default();
+                *longest = put.value.len().max(*longest);
                 let live = put
                     .prev_kv
                     .then(|| self.store.index.live.get(put.key.as_bytes()));
@@ -128,9 +131,10 @@ impl<'a> Estimate<'a> {
     fn of_read(&self, read: &Range) -> Option<usize> {
         let (mut sum, mut largest) = (0, 0);
         let mut add = |bytes: usize| (sum, largest) = (sum + bytes, bytes.max(largest));
-        for put in self.puts.iter().filter(|it| read.range.contains(&it.key)) {
-            let value_bytes = if read.keys_only { 0 } else { put.value.len() };
-            add(ANSWER_KEY_BYTES + 2 * (put.key.len() + value_bytes));
+        let bounds = read.range.bounds().into_iter();
+        for (key, longest) in bounds.flat_map(|it| self.puts.range::<[u8], _>(it)) {
+            let value_bytes = if read.keys_only { 0 } else { *longest };
+            add(ANSWER_KEY_BYTES + 2 * (key.len() + value_bytes));
         }
         let mut add = |kv: &KeyValue| add(memory_of(kv, read.keys_only));
         match u64::try_from(read.revision) {
@@ -153,8 +157,8 @@ impl<'a> Estimate<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Txn;
     use super::super::tests::{delete, delete_range, filled, put, read, run, txn};
+    use super::super::{Put, Txn};
     use super::*;
 
     #[test]

@@ -1,23 +1,25 @@
 //! Sets memory aside for a write or a transaction, or refuses it. Later it would be too late: every
 //! server applies it and builds its answer, again at each restart.
 
-use quorate_coord::kv::KvOp;
+use quorate_coord::kv::{DeleteRange, KvOp, Range};
 use tonic::Status;
 
 use super::kv::MANY_KEYS;
 use super::{Caller, Etcd, errors};
 use crate::admission::{BULK_ANSWER_BYTES, Counted, answer_copies};
 
-/// Each put is compared with each read and deletion, at the port and again by every server.
+/// Each range may visit each put, at the port and again on every server.
 const PAIRS_MAX: usize = 10_000_000;
 /// How much memory deletions may take between two compactions, once none is left.
 const UNCOMPACTED_BYTES_MAX: u64 = 8 << 20;
 
-/// Counts puts, and reads and deletions.
+/// Counts puts, and reads and deletions of ranges.
 fn count_ops(op: &KvOp) -> (usize, usize) {
     match op {
         KvOp::Put(_) => (1, 0),
-        KvOp::Range(_) | KvOp::DeleteRange(_) => (0, 1),
+        KvOp::Range(Range { range, .. }) | KvOp::DeleteRange(DeleteRange { range, .. }) => {
+            (0, usize::from(!range.range_end.is_empty()))
+        }
         KvOp::Txn(txn) => txn
             .success
             .iter()
@@ -32,8 +34,8 @@ pub(super) fn check_pairs(op: &KvOp) -> Result<(), Status> {
     match count_ops(op) {
         (puts, others) if puts.saturating_mul(others) > PAIRS_MAX => {
             Err(Status::resource_exhausted(format!(
-                "quorate: {puts} puts times {others} reads and deletions is more than {PAIRS_MAX}; \
-             send the transaction in parts"
+                "quorate: {puts} puts times {others} ranges is more than {PAIRS_MAX}; \
+                 send the transaction in parts"
             )))
         }
         _ => Ok(()),
@@ -94,7 +96,8 @@ impl Etcd {
         admission.reserve(bytes).map_err(errors::of_refusal)
     }
 
-    /// A deletion takes memory until it is compacted. Each revision since counts like this one.
+    /// A deletion takes memory until it is compacted. The estimate assumes that each revision since
+    /// the last compaction took as much as this deletion.
     fn check_uncompacted(&self, bytes: usize) -> Result<(), Status> {
         let version = self.api.publisher.version();
         let revisions = version
@@ -115,25 +118,28 @@ impl Etcd {
 
 #[cfg(test)]
 mod tests {
-    use quorate_coord::kv::{Put, Range, Txn};
+    use quorate_coord::kv::{Put, Txn};
 
     use super::*;
 
     #[test]
-    fn many_puts_are_refused_only_beside_many_reads() {
+    fn many_puts_are_refused_only_beside_many_ranges() {
         let txn = |success| {
             KvOp::Txn(Txn {
                 success,
                 ..Txn::default()
             })
         };
-        let both = |reads| {
+        let both = |reads, range_end: &str| {
+            let mut read = Range::default();
+            read.range.range_end = range_end.into();
             txn(vec![
                 txn(vec![KvOp::Put(Put::default()); 10_000]),
-                txn(vec![KvOp::Range(Range::default()); reads]),
+                txn(vec![KvOp::Range(read); reads]),
             ])
         };
-        assert!(check_pairs(&both(1_000)).is_ok());
-        assert!(check_pairs(&both(1_001)).is_err());
+        assert!(check_pairs(&both(1_000, "z")).is_ok());
+        assert!(check_pairs(&both(1_001, "z")).is_err());
+        assert!(check_pairs(&both(10_000, "")).is_ok());
     }
 }
