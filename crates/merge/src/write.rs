@@ -97,7 +97,7 @@ pub struct Change {
     /// What it does.
     pub effect: Effect,
     /// When the key expires in the diverged copy, since the Unix epoch; 0 if it is gone there.
-    /// From then on the write is held.
+    /// If the change itself sets a later time, it is that one. From then on the write is held.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at_ms: Option<u64>,
     /// The change in the service's own words.

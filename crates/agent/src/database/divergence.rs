@@ -147,6 +147,9 @@ impl Saver {
             self.retry = None;
             self.attempt.iter_mut().for_each(|it| it.cancel = None);
         }
+        if matches!(order, Order::Follow { .. }) {
+            self.tails.note_resynced(&self.shard);
+        }
     }
 
     /// Returns whether the tail is saved or given up. Otherwise it works on that in the background.

@@ -162,8 +162,8 @@ fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
     let reads = "mget stock:a best:a user:1 user:2; exists n:orders cache user:3; scard tags; hget n:hash f; zscore n:zset m; select 3; get n:three";
     assert_eq!(commands(&set, new, reads), "1 9 secret! new 0 3 5 1.5 OK 3");
     assert_eq!(commands(&set, new, "ttl best:a; exists n:x"), "-1 0");
-    for ttl in commands(&set, new, "ttl user:1; ttl n:hash").split(' ') {
-        assert!((1..=1000).contains(&ttl.parse::<i32>().unwrap()));
+    for (read, expected) in [("ttl user:1", 4000..=5000), ("ttl n:hash", 1..=1000)] {
+        assert!(expected.contains(&commands(&set, new, read).parse().unwrap()));
     }
     let lines: Vec<Value> = divergence(&set, &["export", "1"])
         .ok()
@@ -257,6 +257,47 @@ fn write_of_an_unnamed_database_is_not_merged_into_another() {
     wait_state(&set, "1", "saved");
     assert!(divergence(&set, &["merge", "1"]).ok().contains("1 held"));
     assert_eq!(commands(&set, new, "select 1; get user:1"), "OK a");
+}
+
+#[test]
+fn no_key_expires_before_the_time_with_which_the_tail_ends() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    commands(&set, 0, "mset best:a 1 best:b 1 stock:a 5; wait 2 10000");
+    let tail = "expire best:a 90; set best:a 7; set best:b 60 ex 90; set best:b 60 ex 3600; expire stock:a 90; decrby stock:a 4; persist stock:a; expire n:kept 90";
+    let (old, new) = diverge(&mut set, tail);
+    commands(&set, new, "mset best:a 50 best:b 50 stock:a 3 n:kept 1");
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("3 merged"));
+    assert_eq!(
+        commands(&set, new, "ttl best:a; ttl stock:a; ttl n:kept"),
+        "-1 -1 -1"
+    );
+    assert!(commands(&set, new, "ttl best:b").parse::<i32>().unwrap() > 3000);
+}
+
+#[test]
+fn primary_that_restarts_parked_from_an_append_only_file_leaves_a_snapshot() {
+    if !has_redis() {
+        return;
+    }
+    let settings = "appendonly yes\nappendfsync always\n";
+    let mut set = start(settings, "");
+    let (old, _) = diverge(&mut set, "set only-here 1");
+    set.nodes[old].redis = None;
+    set.configure_redis(
+        old,
+        &format!("{}{settings}replicaof 127.0.0.1 0\n", module()),
+    );
+    set.start_redis(old);
+    set.spawn_agent(old);
+    let tail = wait_state(&set, "1", "snapshot");
+    let saved = std::fs::read(format!("{}/snapshot.rdb", tail["path"].as_str().unwrap())).unwrap();
+    assert!(String::from_utf8_lossy(&saved).contains("only-here"));
+    set.wait_well();
 }
 
 #[test]

@@ -45,8 +45,6 @@ pub(super) struct Manifest {
     pub(super) checksum: u32,
     /// Its last position in each tenure, beginning with the fork's.
     pub(super) tenures: Vec<DataPosition>,
-    /// The leader's history up to the tail's end, once that is final.
-    pub(super) history: Option<Vec<DataPosition>>,
     /// Whether an order was refused. As after a complete merge, no automatic one is due then.
     pub(super) is_refused: bool,
     /// Whether a merge was completed.

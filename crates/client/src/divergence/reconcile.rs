@@ -120,13 +120,17 @@ impl Manifest {
             }
             return false;
         }
-        let settled = self.settle(service).await;
-        let may_be_automatic = !self.is_merged && !self.is_refused && settled.is_ok();
+        let may_be_automatic = !self.is_merged && !self.is_refused && rules.is_some();
         if pending.is_none() && !may_be_automatic {
             return false;
         }
         let rules = rules.map_or_else(|| Err(refusal("its node has no rules file")), read_rules);
-        let is_due = may_be_automatic && rules.as_ref().is_ok_and(Rules::is_automatic);
+        if let (None, Err(why)) = (pending, &rules) {
+            self.report.problem = Some(shortened(why));
+        }
+        let is_due = may_be_automatic
+            && rules.as_ref().is_ok_and(Rules::is_automatic)
+            && self.history(service).await.is_ok();
         let Some((order, revision)) =
             pending.or(is_due.then_some((DivergenceOrder::Merge, self.report.answered)))
         else {
@@ -138,7 +142,6 @@ impl Manifest {
             } else {
                 rules?
             };
-            settled?;
             self.pass(path, order, rules, service).await
         };
         let passed = passed.await;
@@ -147,7 +150,7 @@ impl Manifest {
             .is_err_and(|it| it.kind() != io::ErrorKind::InvalidInput);
         if !will_retry {
             self.report.answered = revision;
-            self.is_refused |= passed.is_err();
+            self.is_refused |= passed.is_err() && order != DivergenceOrder::DryRun;
         }
         self.note_result(order, &passed);
         true
@@ -168,21 +171,19 @@ impl Manifest {
         }
     }
 
-    /// Learns early which history has won, because a service may forget old tenures.
-    async fn settle(&mut self, service: &impl Service) -> io::Result<()> {
-        if self.history.is_none() {
-            let (mut history, end) = (
-                service.history(&self.report.shard).await?,
-                self.report.range.end,
-            );
-            if history.last().is_none_or(|it| it.token <= end.token) {
-                return Err(io::Error::other("no later leader is known yet"));
-            }
-            history.retain(|it| it.token <= end.token);
-            let older = history.partition_point(|it| it.token <= self.report.range.fork.token);
-            self.history = Some(history.split_off(older.saturating_sub(1)));
+    /// The leader's history over this tail's tenures. It is never stored: after `accept-loss`, the
+    /// leader may have the tail itself.
+    async fn history(&self, service: &impl Service) -> io::Result<Vec<DataPosition>> {
+        let (mut history, range) = (
+            service.history(&self.report.shard).await?,
+            self.report.range,
+        );
+        if history.last().is_none_or(|it| it.token <= range.end.token) {
+            return Err(io::Error::other("no later leader is known yet"));
         }
-        Ok(())
+        history.retain(|it| it.token <= range.end.token);
+        let older = history.partition_point(|it| it.token <= range.fork.token);
+        Ok(history.split_off(older.saturating_sub(1)))
     }
 
     async fn pass<S: Service>(
@@ -192,10 +193,7 @@ impl Manifest {
         rules: Rules,
         service: &S,
     ) -> io::Result<WriteCounts> {
-        let (history, fork) = (
-            self.history.clone().unwrap_or_default(),
-            self.report.range.fork,
-        );
+        let (history, fork) = (self.history(service).await?, self.report.range.fork);
         if order != DivergenceOrder::Discard
             && history.first().is_none_or(|it| it.token > fork.token)
         {
@@ -214,8 +212,12 @@ impl Manifest {
         } else {
             Listing::Outcomes
         };
+        let target = service.connect(scope).await?;
+        if self.history(service).await? != history {
+            return Err(io::Error::other("the leader's history has just changed"));
+        }
         let mut pass = Pass {
-            target: service.connect(scope).await?,
+            target,
             merger: Merger::new(rules, order, history),
             verdicts: NewFile::create(path.join(listing.file()))
                 .map_err(|it| io::Error::other(format!("write the outcomes: {it}")))?,

@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard};
 
 use quorate_merge::{Effect, Write};
-use quorate_types::{NodeName, ShardKey, TAIL_TEXT_BYTES_MAX, TailRange, TailReport, TailState};
+use quorate_types::{
+    GroupName, NodeName, ShardKey, TAIL_TEXT_BYTES_MAX, TailRange, TailReport, TailState,
+};
 use tokio::sync::Notify;
 
 use super::files::{Manifest, NewFile, SNAPSHOT_FILE, WRITES_FILE, line_of};
@@ -94,7 +96,6 @@ impl Tails {
                 report,
                 checksum: 0,
                 tenures: vec![fork],
-                history: None,
                 is_merged: false,
                 is_refused: false,
                 is_finished: false,
@@ -161,6 +162,17 @@ impl Tails {
             TailState::Dropped,
             "its node saves no tails".into(),
         );
+    }
+
+    /// Closes a shard's unsaved tails, once its copy resyncs because it no longer has them.
+    pub fn note_resynced(&self, shard: &GroupName) {
+        for Manifest { report, .. } in self.manifests().values_mut() {
+            if report.state == TailState::Unsaved && report.shard.name == *shard {
+                report.state = TailState::Dropped;
+                report.problem =
+                    Some("the copy changed before it was saved, as by a restart".into());
+            }
+        }
     }
 
     fn note(&self, shard: &ShardKey, range: TailRange, state: TailState, why: String) {

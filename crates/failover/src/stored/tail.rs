@@ -44,9 +44,14 @@ impl Stored {
         let has_gap = fork.is_some_and(|it| copy.fork.is_some() && self.may_have_gap(log, it));
         let has_diverged = match (fork, log) {
             (Some(_), _) => has_gap || own > fork,
-            (None, Log::History { offset: None, .. } | Log::History { is_empty: true, .. }) => {
-                false
-            }
+            (None, Log::History { is_empty: true, .. }) => false,
+            // What a failed full sync has left. Data from a file may have no offset either.
+            (
+                None,
+                Log::History {
+                    id, offset: None, ..
+                },
+            ) if copy.origin.as_ref() != Some(id) => false,
             // Nothing can be compared, as after a restart from an append-only file. Only a former
             // primary is likely to have writes of its own.
             (None, _) => self.led > FencingToken::ZERO && self.led >= self.joined,

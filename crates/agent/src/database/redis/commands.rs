@@ -1,9 +1,11 @@
 //! What the commands in a replication stream do to which keys.
 
+use std::borrow::Cow;
+
 use quorate_client::divergence::{Blob, Change, Effect};
 use quorate_client::{DataPosition, FencingToken, ShardId};
 
-const LEDGER_PREFIX: &str = "quorate:merged:";
+pub(super) const LEDGER_PREFIX: &str = "quorate:merged:";
 /// Lua passes at most 8,000 arguments.
 const WORDS_MAX: usize = 5_000;
 /// Commands that touch only the key in their first argument, and set no expiry time.
@@ -51,6 +53,31 @@ pub(super) fn ledger_entry(change: &Change) -> Option<DataPosition> {
     let token = FencingToken(key.split_once(':')?.1.parse().ok()?);
     let offset = change.field.as_ref()?.text().parse().ok()?;
     Some(DataPosition { token, offset })
+}
+
+fn is_any(word: &Blob, names: &[&str]) -> bool {
+    names
+        .iter()
+        .any(|it| word.0.eq_ignore_ascii_case(it.as_bytes()))
+}
+
+/// The command that merges a change. It sets no expiry time before the one with which the tail
+/// ends, because the write that extends or removes it may be held or superseded.
+pub(super) fn merging(change: &Change) -> Cow<'_, [Blob]> {
+    let command = change.command.as_slice();
+    let without_time = match command {
+        [name, key, _] if name.0 == b"PEXPIREAT" => vec!["EXISTS".into(), key.clone()],
+        [name, _, _, _, _] if name.0 == b"SET" => command[..3].to_vec(),
+        _ => return command.into(),
+    };
+    let with_time = |at_ms: u64| {
+        [
+            &command[..command.len() - 1],
+            &[Blob(at_ms.to_string().into())],
+        ]
+        .concat()
+    };
+    change.expires_at_ms.map_or(without_time, with_time).into()
 }
 
 fn number(word: &Blob) -> Option<f64> {
@@ -119,8 +146,10 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
         ("XADD" | "XTRIM", rest)
             if rest
                 .iter()
-                .take(7)
-                .any(|it| it.0.eq_ignore_ascii_case(b"LIMIT")) =>
+                .skip(1)
+                .take(2)
+                .any(|it| is_any(it, &["MAXLEN", "MINID", "LIMIT"]))
+                && rest.iter().skip(1).take(5).any(|it| is_any(it, &["LIMIT"])) =>
         {
             whole(None, Effect::Unknown)
         }
@@ -150,11 +179,7 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
             .collect(),
         (name, _) if SINGLE_KEY.contains(&name) => whole(None, Effect::Other),
         // An unknown command without a key may be a renamed `FLUSHDB`.
-        (_, rest)
-            if rest
-                .iter()
-                .all(|it| it.0.to_ascii_uppercase().ends_with(b"SYNC")) =>
-        {
+        (_, rest) if rest.iter().all(|it| is_any(it, &["SYNC", "ASYNC"])) => {
             whole(None, Effect::Everything)
         }
         _ => whole(None, Effect::Unknown),
@@ -183,11 +208,7 @@ fn expiring(mut change: Change) -> Change {
 
 /// The options and the pairs of a `ZADD`, unless an option could keep a higher score out.
 fn split_scores(arguments: &[Blob]) -> Option<(&[Blob], &[Blob])> {
-    let is_harmless = |it: &&Blob| {
-        [b"GT", b"CH"]
-            .iter()
-            .any(|name| it.0.eq_ignore_ascii_case(*name))
-    };
+    let is_harmless = |it: &&Blob| is_any(it, &["GT", "CH"]);
     let (options, pairs) = arguments.split_at(arguments.iter().take_while(is_harmless).count());
     number(pairs.first()?).map(|_| (options, pairs))
 }

@@ -16,15 +16,15 @@ local function select_db(db)
 end
 
 local function parse_edit(at)
-  local last = at + 6 + ARGV[at + 6]
-  local name, key = ARGV[at + 7], ARGV[at + 8]
+  local last = at + 7 + ARGV[at + 7]
+  local name, key = ARGV[at + 8], ARGV[at + 9]
   local edit = {
     action = ARGV[at], db = ARGV[at + 1], operand = tonumber(ARGV[at + 2]), min = tonumber(ARGV[at + 3]),
-    max = tonumber(ARGV[at + 4]), assumed = tonumber(ARGV[at + 5]), key = key, first = at + 7, last = last,
-    id = ARGV[at + 1] .. ' ' .. key,
+    max = tonumber(ARGV[at + 4]), assumed = tonumber(ARGV[at + 5]), key = key, first = at + 8, last = last,
+    id = ARGV[at + 1] .. ' ' .. key, expires = ARGV[at + 6],
   }
   if name == 'HSET' or name == 'HINCRBY' then
-    edit.field, edit.reader = ARGV[at + 9], 'HGET'
+    edit.field, edit.reader = ARGV[at + 10], 'HGET'
   elseif name == 'ZADD' or name == 'ZINCRBY' then
     edit.field, edit.reader = ARGV[last], 'ZSCORE'
   end
@@ -52,6 +52,7 @@ local function propose(edit, numbers)
   local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(ARGV, edit.first, edit.last))
   if not (is_known and is_allowed) then return "the agent's user may not run its command" end
   if edit.action == 'union' and type(try('SCARD', edit.key)) ~= 'number' then return 'the key is not a set' end
+  if edit.action == 'extend' then edit.loses = call('PTTL', edit.key) == -1 end
   local after = edit.operand
   if not after then return nil end
   edit.cell = edit.field and #edit.field .. ':' .. edit.field .. edit.id or edit.id
@@ -114,11 +115,12 @@ end
 
 local function apply(edit)
   select_db(edit.db)
-  if edit.action ~= 'extend' then
-    call(unpack(ARGV, edit.first, edit.last))
-  elseif call('PEXPIREAT', edit.key, ARGV[edit.last], 'GT') == 0 then
-    call('PEXPIREAT', edit.key, ARGV[edit.last], 'NX')
-  end
+  if edit.action == 'extend' then return call('PEXPIREAT', edit.key, ARGV[edit.last], 'GT') end
+  -- Only a key that has none of the leader's data gets a time.
+  local gets_time = edit.expires ~= '' and (ARGV[edit.first] == 'SET' and edit.last == edit.first + 2
+    or call('EXISTS', edit.key) == 0)
+  call(unpack(ARGV, edit.first, edit.last))
+  if gets_time then call('PEXPIREAT', edit.key, edit.expires) end
 end
 
 -- The ledger comes first: a server that is full or fenced refuses only a script's first write.

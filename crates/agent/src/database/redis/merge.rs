@@ -9,7 +9,7 @@ use quorate_client::divergence::{
 use quorate_client::{DataPosition, ShardKey};
 use tokio::sync::watch;
 
-use super::commands::{is_linear, ledger_entry, ledger_key};
+use super::commands::{is_linear, ledger_entry, ledger_key, merging};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{Info, in_time};
 use crate::database::Published;
@@ -114,12 +114,10 @@ impl Service for RedisService {
 }
 
 fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit) {
-    let change = &edit.change;
+    let (change, command) = (&edit.change, merging(&edit.change));
     let action = match (edit.merge, change.effect) {
         // The leader's own writes to the key must not expire sooner.
-        (merge, Effect::Expire)
-            if merge != Strategy::Unchanged && change.command[0].0 != b"PERSIST" =>
-        {
+        (merge, Effect::Expire) if merge != Strategy::Unchanged && command[0].0 == b"PEXPIREAT" => {
             "extend"
         }
         (_, Effect::Add(_)) => "add",
@@ -127,16 +125,20 @@ fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit) {
         (Strategy::Union, _) => "union",
         _ => "repeat",
     };
+    let expires = change
+        .expires_at_ms
+        .filter(|_| edit.merge != Strategy::Unchanged);
     let numbers = [edit.operand(), edit.min, edit.max, edit.assumed]
         .map(|it| it.map(|it| it.to_string()).unwrap_or_default());
     let head = [action.into(), change.db.to_string()];
     words.extend(
         head.into_iter()
             .chain(numbers)
-            .chain([change.command.len().to_string()])
+            .chain([expires.map(|it| it.to_string()).unwrap_or_default()])
+            .chain([command.len().to_string()])
             .map(String::into_bytes),
     );
-    words.extend(change.command.iter().map(|it| it.0.clone()));
+    words.extend(command.iter().map(|it| it.0.clone()));
 }
 
 /// The script answers with a letter, and the reason or the values.
@@ -151,7 +153,10 @@ fn verdict_of(reply: &Frame) -> Verdict {
                 .collect();
             verdict
         }
-        ("s", _) => Verdict::new(Outcome::Superseded, "the leader's value is not lower"),
+        ("s", _) => Verdict::new(
+            Outcome::Superseded,
+            "the leader's value or expiry time is not lower",
+        ),
         ("d", _) => Verdict::new(Outcome::Discarded, ""),
         (_, reason) => Verdict::new(Outcome::Held, reason),
     }

@@ -142,7 +142,10 @@ impl Source {
                 None => make_unknown(change),
                 Some(_) if change.command[0].0 == b"UNLINK" => {}
                 Some(MISSING) => change.expires_at_ms = Some(0),
-                Some(time) => change.expires_at_ms = change.expires_at_ms.or(time.try_into().ok()),
+                Some(time) => {
+                    let own = change.expires_at_ms.unwrap_or(0);
+                    change.expires_at_ms = u64::try_from(time).ok().map(|last| last.max(own));
+                }
             }
         }
         Ok(())
