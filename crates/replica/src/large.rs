@@ -16,7 +16,9 @@ use crate::output::Output;
 use crate::replica::Replica;
 
 /// How much log one unit of effort counts as.
-const EFFORT_BYTES: usize = 256;
+const EFFORT_BYTES: usize = 8;
+/// Counting further would take as long as applying.
+const EFFORT_COUNTED_MAX: usize = 16_000;
 
 /// An entry and the state to apply it to.
 #[derive(Clone, Debug)]
@@ -55,11 +57,15 @@ impl LargeEntry {
         let Body::Command(envelope) = &entry.body else {
             panic!("entry {} carries no command", entry.index)
         };
+        let effort = state
+            .effort(envelope, EFFORT_COUNTED_MAX)
+            .min(EFFORT_COUNTED_MAX);
         let mut events = Vec::new();
         let outcome = state.apply(entry.index, entry.term, envelope, &mut events);
         LargeApplied {
             at: entry.position(),
             state,
+            effort,
             outcome,
             events,
         }
@@ -71,6 +77,7 @@ impl LargeEntry {
 pub struct LargeApplied {
     at: LogPosition,
     state: State,
+    effort: usize,
     outcome: Outcome,
     events: Vec<Event>,
 }
@@ -192,7 +199,7 @@ impl Replica {
         out: &mut Vec<Output>,
     ) {
         // A restart repeats its work, so it brings the next snapshot nearer.
-        let bytes = self.config.apply_effort_max.min(1_000) * EFFORT_BYTES;
+        let bytes = applied.effort * EFFORT_BYTES;
         self.applied.pace.applied(bytes as u64, now);
         let Body::Command(envelope) = &entry.body else {
             unreachable!("only commands are handed over")

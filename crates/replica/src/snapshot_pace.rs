@@ -12,6 +12,10 @@ const LOG_BYTES: u64 = 32 << 20;
 /// So is this size after [`LINGER`], so that a burst of writes does not stay in memory for good.
 const LINGERING_BYTES: u64 = 4 << 20;
 const LINGER: Duration = Duration::from_secs(10);
+/// A new snapshot restarts a transfer, and compacts the entries that must follow it. So it waits
+/// for this long after one, unless the log reaches this multiple of its usual bounds.
+const CATCH_UP: Duration = Duration::from_secs(3);
+pub(crate) const DEFERRAL_FACTOR: u64 = 3;
 /// A session's part of the state.
 const SESSION_BYTES: u64 = 128;
 /// What a transaction's comparison or operation takes in memory, beyond its encoded size.
@@ -46,6 +50,8 @@ pub(crate) struct SnapshotPace {
     bytes: u64,
     /// When it reached [`LINGERING_BYTES`].
     lingers_since: Option<Time>,
+    /// When a follower was last seen to receive a snapshot.
+    transfer_seen: Option<Time>,
 }
 
 impl SnapshotPace {
@@ -55,6 +61,21 @@ impl SnapshotPace {
         if self.bytes >= LINGERING_BYTES {
             self.lingers_since.get_or_insert(now);
         }
+    }
+
+    pub(crate) fn note_transfer(&mut self, heard_at: Time) {
+        self.transfer_seen = self.transfer_seen.max(Some(heard_at));
+    }
+
+    /// Whether a snapshot that is due should wait for a follower.
+    pub(crate) fn defers(&self, state_bytes: u64, has_too_many_entries: bool, now: Time) -> bool {
+        let scaled = Self {
+            bytes: self.bytes / DEFERRAL_FACTOR,
+            ..Self::default()
+        };
+        self.transfer_seen
+            .is_some_and(|at| now.since(at) < CATCH_UP)
+            && !scaled.is_due(state_bytes, has_too_many_entries, now)
     }
 
     /// `has_many_entries`: whether the configured number of entries is reached.
@@ -84,6 +105,17 @@ mod tests {
         assert!(is_due(4, 1, false, 10));
         assert!(!is_due(3, 1, false, 3_600));
         assert!(is_due(32, 1, false, 0));
+    }
+
+    #[test]
+    fn a_transfer_defers_a_snapshot_only_for_a_while_and_a_bounded_log() {
+        let mut pace = SnapshotPace::default();
+        pace.applied(95 << 20, Time::ZERO);
+        pace.note_transfer(Time::ZERO);
+        assert!(pace.defers(0, false, Time::ZERO));
+        assert!(!pace.defers(0, false, Time::ZERO + CATCH_UP));
+        pace.applied(1 << 20, Time::ZERO);
+        assert!(!pace.defers(0, false, Time::ZERO));
     }
 
     #[test]

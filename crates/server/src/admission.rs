@@ -251,8 +251,9 @@ impl Admission {
             return Err(self.refuse(class));
         }
         let seat = self.admit(class, user, cost).await?;
-        let visits_much = class == Class::BulkWrites && cost.units > cost.bytes;
-        while visits_much
+        let is_flood = || lock(&self.shares[class as usize].strain).is_overloaded(clock::now());
+        let is_paced = class == Class::BulkWrites && (cost.units > cost.bytes || is_flood());
+        while is_paced
             && self.memory.lag.is_anywhere(Instant::now())
             && seat.since.elapsed() < LAG_PAUSE_MAX
         {

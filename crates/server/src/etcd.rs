@@ -83,6 +83,8 @@ const OLD_REVISIONS_MAX: usize = 3;
 pub(crate) struct Etcd {
     pub(crate) api: Arc<ApiState>,
     quota: Arc<quota::Quota>,
+    /// The last compaction, and the memory that deletions have taken since while none was left.
+    deleted: Arc<std::sync::Mutex<(u64, u64)>>,
     lease_ids: Arc<lease_ids::LeaseIds>,
     passwords: passwords::Passwords,
     /// Calls that wait for keys to be deleted.
@@ -96,6 +98,7 @@ impl Etcd {
         Self {
             waiting: waiting::Waiting::new(Arc::clone(&api.publisher)),
             api,
+            deleted: Arc::default(),
             lease_ids: Arc::default(),
             restore_wait: Arc::default(),
             quota: Arc::new(quota::Quota::new(config.quota_bytes)),

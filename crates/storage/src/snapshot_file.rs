@@ -23,7 +23,7 @@ const HASH_AT: usize = 48;
 pub(crate) const HEADER: usize = HASH_AT + 32;
 /// zstd's fastest level that still halves typical state: a snapshot must not hold up the replica.
 const LEVEL: i32 = 1;
-const PIECE_BYTES: usize = 4 << 20;
+pub(crate) const PIECE_BYTES: usize = 4 << 20;
 
 /// The header up to its hash.
 pub(crate) fn encode_fields(meta: SnapshotMeta, plain_bytes: u64, packed_bytes: u64) -> Vec<u8> {
@@ -220,7 +220,12 @@ impl<F: DiskFile> Write for Packer<'_, F> {
         }
         let piece = self.encoder.get_mut();
         if piece.len() >= PIECE_BYTES {
-            self.error = self.file.write_at(self.offset, piece).err();
+            // One sync of the whole file would stall the log on the same disk.
+            self.error = self
+                .file
+                .write_at(self.offset, piece)
+                .and_then(|()| self.file.sync())
+                .err();
             self.pieces.push((piece.len(), crc32c::crc32c(piece)));
             self.offset += piece.len() as u64;
             piece.clear();

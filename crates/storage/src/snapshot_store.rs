@@ -371,9 +371,17 @@ impl<D: Disk> SnapshotStore<D> {
                 bytes_max,
             })
         } else {
+            let piece_of = |at: u64| at / crate::snapshot_file::PIECE_BYTES as u64;
             incoming
                 .file
                 .write_at(offset, bytes)
+                .and_then(|()| {
+                    if piece_of(offset) < piece_of(end) {
+                        incoming.file.sync()
+                    } else {
+                        Ok(())
+                    }
+                })
                 .map_err(|e| StorageError::io("write", &incoming_name(meta), e))
         };
         if let Err(error) = result {

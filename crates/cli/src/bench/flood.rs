@@ -62,9 +62,12 @@ impl std::fmt::Display for Strain {
 }
 
 fn put(key: String, bytes: usize) -> pb::PutRequest {
+    // Snapshots compress a repeated value to nothing, which would spare the disk.
+    let mut value = vec![0; bytes];
+    fastrand::fill(&mut value);
     pb::PutRequest {
         key: key.into(),
-        value: vec![b'v'; bytes].into(),
+        value: value.into(),
         ..Default::default()
     }
 }

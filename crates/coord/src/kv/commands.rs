@@ -85,8 +85,7 @@ impl State {
         if puts(op) {
             self.check_space()?;
         }
-        let lease_keys = |lease| self.kv.lease_keys(lease).cloned().collect();
-        self.auth.check_op(caller, op, &lease_keys)?;
+        self.auth.check_op(caller, op, &self.kv.lease_lookup())?;
         kv::check(op, TXN_OPS_MAX)?;
         let sessions = self.sessions.all();
         let lives = |lease: u64| {
@@ -152,9 +151,7 @@ impl State {
         id: u64,
     ) -> Outcome {
         self.check_open()?;
-        let mut keys = self.kv.lease_keys(id).cloned();
-        self.auth.check_lease(caller, &mut keys)?;
-        drop(keys);
+        self.auth.check_lease(caller, id, &self.kv.lease_lookup())?;
         let Some(session) = self.session(SessionId(id)) else {
             return Err(KvError::LeaseNotFound { lease: id }.into());
         };

@@ -116,9 +116,12 @@ impl KvStore {
             .map(|(_, key)| key)
     }
 
-    /// All keys that are attached to a lease.
-    pub fn leased_keys(&self) -> impl Iterator<Item = &Blob> {
-        self.index.leases.iter().map(|(_, key)| key)
+    /// The look-up of [`LeaseKeys`](super::LeaseKeys).
+    pub fn lease_lookup(&self) -> impl Fn(u64, Blob) -> Option<Blob> {
+        |lease, from| {
+            let (of, key) = self.index.leases.range((lease, from)..).next()?;
+            (*of == lease).then(|| key.clone())
+        }
     }
 
     /// The leases that have keys, in order.

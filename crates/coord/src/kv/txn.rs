@@ -118,13 +118,8 @@ impl KvStore {
         }
         // etcd does not check this, and crashes: a put that keeps the value or lease of a key that
         // the transaction has just deleted.
-        for (at, op) in chosen.iter().enumerate() {
-            if let KvOp::Put(put) = op
-                && keeps_something(put)
-                && is_deleted_by(&chosen[..at], &put.key)
-            {
-                return Err(KvError::KeyNotFound);
-            }
+        if keeps_deleted(chosen) {
+            return Err(KvError::KeyNotFound);
         }
         Ok(())
     }
@@ -259,15 +254,27 @@ fn keeps_something(put: &Put) -> bool {
     put.ignore_value || put.ignore_lease
 }
 
-/// Whether these operations leave the key deleted. A deletion without an upper bound may precede a
-/// put.
-fn is_deleted_by(ops: &[&KvOp], key: &[u8]) -> bool {
-    let last = ops.iter().rev().find(|op| match op {
-        KvOp::Put(put) => *put.key == *key,
-        KvOp::DeleteRange(delete) => delete.range.contains(key),
-        KvOp::Range(_) | KvOp::Txn(_) => false,
-    });
-    matches!(last, Some(KvOp::DeleteRange(_)))
+/// Whether a put keeps something of a key that an earlier operation has deleted. No key is put
+/// twice, but a deletion without an upper bound may precede a put.
+fn keeps_deleted(ops: &[&KvOp]) -> bool {
+    let (mut keys, mut ranges) = (std::collections::BTreeSet::new(), Vec::new());
+    for op in ops {
+        match op {
+            KvOp::DeleteRange(it) if it.range.range_end.is_empty() => {
+                keys.extend([it.range.key.as_bytes()])
+            }
+            KvOp::DeleteRange(it) => ranges.push(&it.range),
+            KvOp::Put(put)
+                if keeps_something(put)
+                    && (keys.contains(put.key.as_bytes())
+                        || ranges.iter().any(|it| it.contains(&put.key))) =>
+            {
+                return true;
+            }
+            _ => {}
+        }
+    }
+    false
 }
 
 fn check_lease(put: &Put, lives: &dyn Fn(u64) -> bool) -> Result<(), KvError> {

@@ -24,8 +24,12 @@ impl Lag {
     pub(super) fn note_wait(&self, since: Instant, now: Instant) {
         let waited = now.saturating_duration_since(since);
         if waited >= WAIT_LONG {
-            lock(&self.0)[0] = Some(now + VALID_FOR);
+            self.note(now);
         }
+    }
+
+    pub(super) fn note(&self, now: Instant) {
+        lock(&self.0)[0] = Some(now + VALID_FOR);
     }
 
     fn flags(&self, now: Instant) -> [bool; 3] {

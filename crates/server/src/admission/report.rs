@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_consensus::Role;
-use quorate_types::Revision;
+use quorate_consensus::{PeerState, Role};
+use quorate_types::{ClusterMode, Revision};
 use tokio::time::{sleep, timeout};
 
 use super::memory::cgroup_limit;
@@ -14,6 +14,7 @@ use crate::metrics::resident_bytes;
 
 const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
 const LAG_INTERVAL: Duration = Duration::from_millis(20);
+const PEER_SILENCE_MAX: Duration = Duration::from_secs(1);
 const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Most users that get a series in the metrics.
@@ -54,10 +55,21 @@ async fn follow_memory(api: &ApiState) {
 /// Samples how long committed entries wait to be applied. It sleeps while nothing is applied.
 async fn follow_lag(api: &ApiState) {
     let mut changes = api.publisher.changes();
-    while changes.changed().await.is_ok() {
+    let mut sends_snapshot = false;
+    while sends_snapshot || changes.changed().await.is_ok() {
         let Some(status) = api.calls.status().await else {
             return;
         };
+        // A flood could compact the log behind each snapshot before that has arrived.
+        sends_snapshot = status.progress.iter().any(|peer| {
+            matches!(peer.state, PeerState::Snapshot { .. })
+                && crate::clock::now().since(peer.heard_at) < PEER_SILENCE_MAX
+        });
+        if sends_snapshot
+            && api.publisher.version().state.overload().mode() == ClusterMode::Degraded
+        {
+            api.calls.admission.memory.lag.note(Instant::now());
+        }
         let (since, mut applied) = (
             Instant::now(),
             std::pin::pin!(api.publisher.reached(status.commit, Revision::ZERO)),

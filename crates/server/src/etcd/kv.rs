@@ -64,7 +64,7 @@ impl Etcd {
 
 /// Checks the caller's right to a read. Writes are checked where they are applied.
 pub(super) fn check_rights(state: &State, caller: &Caller, op: &KvOp) -> Result<(), Status> {
-    let lease_keys = |lease| state.kv().lease_keys(lease).cloned().collect();
+    let lease_keys = state.kv().lease_lookup();
     caller.check(state.auth(), |auth, user| {
         auth.check_op(user, op, &lease_keys)
     })

@@ -39,9 +39,9 @@ fn renewable(state: &State, caller: &Caller, id: SessionId) -> Result<Option<Ses
     let Some(session) = state.session(id) else {
         return Ok(None);
     };
-    // Lazily: without authentication, the keys are not looked up.
-    let mut keys = std::iter::once(id.0).flat_map(|id| state.kv().lease_keys(id).cloned());
-    caller.check(state.auth(), |auth, user| auth.check_lease(user, &mut keys))?;
+    caller.check(state.auth(), |auth, user| {
+        auth.check_lease(user, id.0, &state.kv().lease_lookup())
+    })?;
     let owned = state.allow_session(&caller.principal, session.key);
     owned.map_err(|rejection| errors::of_rejection(&rejection))?;
     match &session.node {
@@ -234,7 +234,7 @@ impl Lease for Etcd {
         self.aside(&caller.clone(), move || {
             let keys = || version.state.kv().lease_keys(lease);
             caller.check(version.state.auth(), |auth, user| {
-                auth.check_lease_read(user, &mut keys().cloned())
+                auth.check_lease_read(user, lease, &version.state.kv().lease_lookup())
             })?;
             answer.keys = keys().map(convert::bytes).collect();
             let bytes = prost::Message::encoded_len(&answer);
@@ -253,9 +253,13 @@ impl Lease for Etcd {
         let header = self.header(version.state.kv().revision());
         self.aside(&caller.clone(), move || {
             // As in etcd, this needs the right to read all keys of all leases.
-            let mut keys = version.state.kv().leased_keys().cloned();
+            let keys = version.state.kv().lease_lookup();
             caller.check(version.state.auth(), |auth, user| {
-                auth.check_lease_read(user, &mut keys)
+                auth.check_known(user)?;
+                version
+                    .state
+                    .sessions()
+                    .try_for_each(|it| auth.check_lease_read(user, it.key.id.0, &keys))
             })?;
             let leases: Vec<_> = version
                 .state

@@ -96,18 +96,16 @@ impl Etcd {
         admission.reserve(bytes).map_err(errors::of_refusal)
     }
 
-    /// A deletion takes memory until it is compacted. The estimate assumes that each revision since
-    /// the last compaction took as much as this deletion.
+    /// A deletion takes memory until it is compacted.
     fn check_uncompacted(&self, bytes: usize) -> Result<(), Status> {
-        let version = self.api.publisher.version();
-        let revisions = version
-            .state
-            .kv()
-            .revision()
-            .saturating_sub(version.state.kv().compacted());
-        match self.api.calls.admission.lacks_memory()
-            && revisions.saturating_mul(bytes as u64) > UNCOMPACTED_BYTES_MAX
-        {
+        if !self.api.calls.admission.lacks_memory() {
+            return Ok(());
+        }
+        let compacted = self.api.publisher.version().state.kv().compacted();
+        let mut deleted = self.deleted.lock().expect("nothing panics under it");
+        let before = if deleted.0 == compacted { deleted.1 } else { 0 };
+        *deleted = (compacted, before + bytes as u64);
+        match deleted.1 > UNCOMPACTED_BYTES_MAX {
             true => Err(Status::resource_exhausted(
                 "quorate: this server has no memory left; compact before you delete more",
             )),

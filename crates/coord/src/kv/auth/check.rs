@@ -1,11 +1,12 @@
 //! Checks of rights. As in versions of etcd after 3.4, nested transactions, and leases and previous
 //! values of puts within transactions, are checked like any other operation.
 
+use super::cover::{Cover, End};
 use super::{AuthStore, ROOT, User, cover};
 use crate::kv::{AuthError, Blob, KeyRange, KvCaller, KvOp, Put};
 
-/// Looks up the keys of a lease.
-pub type LeaseKeys<'a> = &'a dyn Fn(u64) -> Vec<Blob>;
+/// Looks up a lease's first key from a key on.
+pub type LeaseKeys<'a> = &'a dyn Fn(u64, Blob) -> Option<Blob>;
 
 #[derive(Clone, Copy)]
 enum Right {
@@ -99,9 +100,10 @@ impl AuthStore {
     pub fn check_lease(
         &self,
         caller: Option<&KvCaller>,
-        keys: &mut dyn Iterator<Item = Blob>,
+        lease: u64,
+        lease_keys: LeaseKeys<'_>,
     ) -> Result<(), AuthError> {
-        self.check_keys(caller, keys, Right::Write)
+        self.check_keys(caller, lease, lease_keys, Right::Write)
     }
 
     /// Whether the caller may see the keys of a lease.
@@ -111,9 +113,10 @@ impl AuthStore {
     pub fn check_lease_read(
         &self,
         caller: Option<&KvCaller>,
-        keys: &mut dyn Iterator<Item = Blob>,
+        lease: u64,
+        lease_keys: LeaseKeys<'_>,
     ) -> Result<(), AuthError> {
-        self.check_keys(caller, keys, Right::Read)
+        self.check_keys(caller, lease, lease_keys, Right::Read)
     }
 
     /// Whether the caller may see a user: root may see all, others only themselves.
@@ -154,7 +157,7 @@ impl AuthStore {
         if let Ok(lease) = u64::try_from(put.lease)
             && lease != 0
         {
-            self.check_lease(caller, &mut lease_keys(lease).into_iter())?;
+            self.check_lease(caller, lease, lease_keys)?;
         }
         if put.prev_kv {
             self.check(caller, &range, Right::Read)?;
@@ -165,17 +168,41 @@ impl AuthStore {
     fn check_keys(
         &self,
         caller: Option<&KvCaller>,
-        keys: &mut dyn Iterator<Item = Blob>,
+        lease: u64,
+        lease_keys: LeaseKeys<'_>,
         right: Right,
     ) -> Result<(), AuthError> {
         if self.check_admin(caller).is_ok() {
             return Ok(());
         }
         self.check_known(caller)?;
-        for key in keys {
-            self.check(caller, &point(key), right)?;
+        // One look-up for each permitted interval: a lease may have a million keys.
+        let mut from = End::Before(Blob::default());
+        while let End::Before(at) = from
+            && let Some(key) = lease_keys(lease, at)
+        {
+            self.check(caller, &point(key.clone()), right)?;
+            let user = self
+                .user(&known(caller)?.user)
+                .ok_or(AuthError::PermissionDenied)?;
+            let ends = self
+                .covers(user, right)
+                .filter_map(|it| Some(it.holding(&key)?.1));
+            from = ends.max().ok_or(AuthError::PermissionDenied)?.clone();
         }
         Ok(())
+    }
+
+    fn covers<'a>(
+        &'a self,
+        user: &'a User,
+        right: Right,
+    ) -> impl Iterator<Item = &'a Cover> + Clone {
+        let roles = user.roles.iter().filter_map(|name| self.role(name));
+        roles.map(move |role| match right {
+            Right::Read => &role.read,
+            Right::Write => &role.write,
+        })
     }
 
     fn check(
@@ -192,12 +219,7 @@ impl AuthStore {
             return Err(AuthError::OldRevision);
         }
         let user = self.user(&caller.user).ok_or(AuthError::PermissionDenied)?;
-        let roles = user.roles.iter().filter_map(|name| self.role(name));
-        let covers = roles.map(|role| match right {
-            Right::Read => &role.read,
-            Right::Write => &role.write,
-        });
-        if is_root(user) || cover::holds(&covers, range) {
+        if is_root(user) || cover::holds(&self.covers(user, right), range) {
             return Ok(());
         }
         Err(AuthError::PermissionDenied)

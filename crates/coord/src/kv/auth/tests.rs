@@ -232,10 +232,10 @@ fn only_root_changes_users_and_roles() {
 fn every_part_of_an_operation_needs_its_right() {
     let store = enabled();
     let app = caller(&store, "app");
-    let leases = |lease| match lease {
-        1 => vec![Blob::from("n")],
-        2 => vec![Blob::from("n"), Blob::from("b")],
-        _ => Vec::new(),
+    let leases = |lease, from| match lease {
+        1 => first_from(&["n"], &from),
+        2 => first_from(&["n", "b"], &from),
+        _ => None,
     };
     let check = |op: &KvOp, is_allowed: bool| {
         let wanted = if is_allowed {
@@ -321,8 +321,8 @@ fn leases_are_for_those_who_may_write_their_keys() {
     let store = enabled();
     let check = |user: Option<&str>, keys: &[&str], wanted: Result<(), AuthError>| {
         let caller = user.map(|user| caller(&store, user));
-        let mut keys = keys.iter().map(|key| Blob::from(*key));
-        assert_eq!(store.check_lease(caller.as_ref(), &mut keys), wanted);
+        let keys = |_, from| first_from(keys, &from);
+        assert_eq!(store.check_lease(caller.as_ref(), 1, &keys), wanted);
     };
     check(Some("app"), &["k", "n"], Ok(()));
     check(Some("app"), &["k", "a"], Err(AuthError::PermissionDenied));
@@ -330,8 +330,29 @@ fn leases_are_for_those_who_may_write_their_keys() {
     check(Some("idle"), &[], Ok(()));
     check(None, &[], Err(AuthError::UserEmpty));
     let app = caller(&store, "app");
-    let mut keys = [Blob::from("a"), Blob::from("k")].into_iter();
-    assert_eq!(store.check_lease_read(Some(&app), &mut keys), Ok(()));
+    let keys = |_, from| first_from(&["a", "k"], &from);
+    assert_eq!(store.check_lease_read(Some(&app), 1, &keys), Ok(()));
+}
+
+fn first_from(keys: &[&str], from: &Blob) -> Option<Blob> {
+    keys.iter()
+        .map(|it| Blob::from(*it))
+        .filter(|it| it >= from)
+        .min()
+}
+
+#[test]
+fn keys_of_a_lease_in_one_permitted_range_take_two_look_ups() {
+    let (store, look_ups) = (enabled(), std::cell::Cell::new(0));
+    let keys = |_, from| {
+        look_ups.update(|it| it + 1);
+        first_from(&["a1", "a2", "a3", "a4"], &from)
+    };
+    assert_eq!(
+        store.check_lease_read(Some(&caller(&store, "app")), 1, &keys),
+        Ok(())
+    );
+    assert_eq!(look_ups.get(), 2);
 }
 
 #[test]
