@@ -75,6 +75,7 @@ pub fn run(data: &[u8]) {
         48 => drop(round::<api::ListDivergences>(bytes)),
         49 => drop(round::<api::ReportTail>(bytes)),
         50 => drop(round::<api::SteerDivergence>(bytes)),
+        51 => drop(round::<api::KeyHistory>(bytes)),
         _ => {}
     }
 }

@@ -2,6 +2,7 @@
 //! that was stored and loaded behaves the same.
 
 mod access;
+mod audit;
 mod divergences;
 mod fleet;
 mod groups;

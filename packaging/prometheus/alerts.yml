@@ -154,6 +154,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} replicas cannot save their diverged writes: see quorate divergence list."
+      - alert: QuorateAuditDamaged
+        expr: quorate_audit_damaged > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The audit log of {{ $labels.instance }} is damaged, and no other server has repaired it."
       - alert: QuorateAgentsMissing
         expr: max by (job, cluster) (quorate_agents_missing) > 0
         for: 10m

@@ -50,7 +50,7 @@ const TABLE: &[Row] = &[
     row("client", &["types", "wire", "merge"]),
     row("failover", &["types"]),
     row("fence", &[]),
-    row("agent", &["times", "wire", "client", "failover"]),
+    row("agent", &["text", "times", "wire", "client", "failover"]),
     row("store", &["client"]),
     // The SDK's API uses `types` and `wire`; `member plan` gets quorum shapes from `consensus`.
     row(

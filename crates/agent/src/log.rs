@@ -37,7 +37,7 @@ impl Log {
 /// Writes a line to standard error, without ever failing or waiting for long.
 pub fn log(line: &str) {
     static STDERR: LazyLock<Log> = LazyLock::new(|| Log::new(io::stderr()));
-    STDERR.write(line);
+    STDERR.write(&quorate_text::printable(line));
 }
 
 #[cfg(test)]

@@ -386,14 +386,8 @@ impl Step<'_> {
 
 /// Why a command failed, in one line.
 fn describe(words: &[String], ended: &Ended) -> String {
-    // A whole script would leave no room for its last line.
-    let program = words.join(" ");
-    let cut = program.floor_char_boundary(60);
-    let program = format!(
-        "`{}{}`",
-        &program[..cut],
-        if cut < program.len() { " ..." } else { "" }
-    );
+    // The arguments may hold a password, and this text goes to the servers.
+    let program = format!("`{}`", words.first().map_or("", String::as_str));
     let line = last_line(&ended.stderr).or_else(|| last_line(&ended.stdout));
     let line = line.map_or_else(String::new, |line| format!(": {line}"));
     match &ended.cause {

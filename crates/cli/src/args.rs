@@ -144,7 +144,7 @@ pub(crate) enum Command {
     Divergence(crate::commands::divergence::DivergenceArgs),
     /// Show or pin the cluster's mode under load, and limit a user's requests.
     Overload(crate::commands::overload::OverloadArgs),
-    /// Show and verify the record of who led what, when and why.
+    /// Show and verify the audit log: who led what, when and why.
     Audit(audit::AuditArgs),
     /// Prove who leads a group, and verify proofs.
     Proof(proof::ProofArgs),

@@ -143,7 +143,7 @@ impl Context {
         if careful.yes || !std::io::stdin().is_terminal() {
             return Ok(());
         }
-        eprint!("{question} [y/N] ");
+        eprint!("{} [y/N] ", quorate_text::printable(question));
         std::io::stderr().flush()?;
         let answer = tokio::task::spawn_blocking(|| {
             let mut answer = String::new();
@@ -162,9 +162,18 @@ impl Context {
 
     /// Prints a result: as JSON, or as a sentence.
     pub(crate) fn done<T: Serialize>(&self, answer: &T, sentence: &str) -> anyhow::Result<u8> {
+        self.done_lines(answer, [sentence])
+    }
+
+    /// Like [`done`](Self::done), with several lines.
+    pub(crate) fn done_lines<T: Serialize>(
+        &self,
+        answer: &T,
+        lines: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> anyhow::Result<u8> {
         match self.format() {
             Format::Json => output::json(answer)?,
-            Format::Table => output::line(sentence)?,
+            Format::Table => output::lines(lines)?,
         }
         Ok(0)
     }

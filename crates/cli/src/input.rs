@@ -1,6 +1,6 @@
 //! Input from people: files as editors save them, and comma-separated lists.
 
-use std::io::{self, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
 use crate::args::pair;
@@ -21,6 +21,15 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     io::stdin().read_to_end(&mut bytes)?;
     text(bytes)
+}
+
+/// Like [`read_text`], for a file that may not fit into memory. A line may end with `\r`.
+pub(crate) fn read_lines(path: &Path) -> io::Result<impl Iterator<Item = io::Result<String>>> {
+    let from: Box<dyn Read> = match path.as_os_str() == "-" {
+        true => Box::new(io::stdin()),
+        false => Box::new(std::fs::File::open(path)?),
+    };
+    Ok(BufReader::new(from).split(b'\n').map(|line| text(line?)))
 }
 
 fn unmarked(mut bytes: Vec<u8>) -> Vec<u8> {

@@ -31,9 +31,9 @@ fn main() -> ExitCode {
     match run(cli) {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            eprintln!("error: {error:#}");
+            output::note(format!("error: {error:#}"));
             if let Some(hint) = hint::of(&error) {
-                eprintln!("hint: {hint}");
+                output::note(format!("hint: {hint}"));
             }
             ExitCode::from(hint::code_of(&error) as u8)
         }
@@ -49,7 +49,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Command::Exec(exec) => {
             // 127 is a shell's exit code for a command that cannot be run.
             let error = anyhow::Error::new(process::become_command(&exec.command, exec.detach));
-            eprintln!("error: {error:#}");
+            output::note(format!("error: {error:#}"));
             Ok(127)
         }
         Command::Guard(guard) => guard.run(),

@@ -3,6 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 
 use clap::ValueEnum;
+use quorate_text::{is_unprintable, printable};
 use serde::Serialize;
 
 /// Output format.
@@ -36,7 +37,8 @@ impl Table {
 
     pub(crate) fn row<const N: usize>(&mut self, cells: [String; N]) {
         assert_eq!(N, self.headings.len(), "a cell for each heading");
-        self.rows.push(cells.into());
+        self.rows
+            .push(cells.map(|it| printable(&it).into_owned()).into());
     }
 
     /// Renders the table for a terminal of `width` columns, or without a limit.
@@ -83,15 +85,10 @@ fn squeeze(widths: &mut [usize], limit: usize) {
     }
 }
 
-/// A cell on one line of at most `width` characters. Control characters are replaced, because they
-/// could move the cursor.
+/// A cell of at most `width` characters.
 fn fit(cell: &str, width: usize) -> String {
-    let cell: String = cell
-        .chars()
-        .map(|c| if c.is_control() { '\u{fffd}' } else { c })
-        .collect();
     if cell.chars().count() <= width {
-        return cell;
+        return cell.to_owned();
     }
     let mut short: String = cell.chars().take(width.saturating_sub(1)).collect();
     short.push('…');
@@ -126,8 +123,41 @@ pub(crate) fn bytes(bytes: &[u8]) -> anyhow::Result<()> {
     }
 }
 
+/// Prints one line, on which a user's text stays text.
 pub(crate) fn line(text: impl AsRef<str>) -> anyhow::Result<()> {
-    print(&format!("{}\n", text.as_ref()))
+    lines([text])
+}
+
+pub(crate) fn lines(lines: impl IntoIterator<Item = impl AsRef<str>>) -> anyhow::Result<()> {
+    print(&String::from_iter(
+        lines
+            .into_iter()
+            .map(|it| printable(it.as_ref()).into_owned() + "\n"),
+    ))
+}
+
+/// Prints a line after an empty one.
+pub(crate) fn paragraph(text: impl AsRef<str>) -> anyhow::Result<()> {
+    lines(["", text.as_ref()])
+}
+
+/// Prints to standard error. Further lines, as of a parser's error, are marked as a continuation.
+pub(crate) fn note(text: impl AsRef<str>) {
+    let lines: Vec<_> = text.as_ref().lines().map(printable).collect();
+    // Nobody is left to tell if this fails.
+    let _ = writeln!(io::stderr(), "{}", lines.join("\n  | "));
+}
+
+/// Escapes the unprintable characters that JSON allows in its strings.
+pub(crate) fn escape_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for character in json.chars() {
+        match character != '\n' && is_unprintable(character) {
+            true => escaped += &format!("\\u{:04x}", u32::from(character)),
+            false => escaped.push(character),
+        }
+    }
+    escaped
 }
 
 /// Prints a result in the chosen format.
@@ -148,12 +178,12 @@ pub(crate) fn table(table: &Table) -> anyhow::Result<()> {
 
 /// Prints one indented JSON value.
 pub(crate) fn json<T: Serialize>(value: &T) -> anyhow::Result<()> {
-    line(serde_json::to_string_pretty(value)?)
+    print(&(escape_json(&serde_json::to_string_pretty(value)?) + "\n"))
 }
 
 /// Prints one JSON value on a line of its own.
 pub(crate) fn json_line<T: Serialize>(value: &T) -> anyhow::Result<()> {
-    line(serde_json::to_string(value)?)
+    line(escape_json(&serde_json::to_string(value)?))
 }
 
 /// The value, or `-` for `None`.
@@ -182,7 +212,7 @@ mod tests {
         let expected = "\
 GROUP        NODE  ENDPOINTS
 orders/0042  n1    http://somewhere.far.example:1234
-a\u{fffd}b          -
+a\\u{1b}b     -
 ";
         assert_eq!(text, expected);
     }

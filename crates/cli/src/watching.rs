@@ -53,7 +53,14 @@ impl Watching {
 
     pub(crate) async fn next(&mut self) -> anyhow::Result<Change> {
         loop {
-            let event = self.watch.next().await.context("the watch ended")?;
+            let Some(event) = self.watch.next().await else {
+                return Err(self
+                    .watch
+                    .error()
+                    .cloned()
+                    .context("the watch ended")?
+                    .into());
+            };
             if let Some(change) = self.take(clock::now(), event) {
                 return Ok(change);
             }

@@ -290,7 +290,7 @@ impl Client {
     }
 
     /// Sends a read to one server after another until one answers.
-    async fn read<T, Fut>(
+    pub(crate) async fn read<T, Fut>(
         &self,
         what: &str,
         call: impl Fn(ApiClient, Duration) -> Fut,

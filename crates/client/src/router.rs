@@ -62,7 +62,15 @@ impl Router {
         self.table.borrow().routes.values().cloned().collect()
     }
 
-    /// Waits until routes have changed since the last call.
+    /// Why the servers refuse to send routes, as after the caller has lost its role. Look-ups return
+    /// the last known ones meanwhile, so that the data path goes on.
+    #[must_use]
+    pub fn error(&self) -> Option<Error> {
+        let error = self.table.borrow().error.clone()?;
+        Some(Error::api("watch the routes".to_owned(), error))
+    }
+
+    /// Waits until routes have changed since the last call, or there is an [`error`](Self::error).
     pub async fn changed(&mut self) {
         if self.table.changed().await.is_err() {
             // The runtime shuts down.

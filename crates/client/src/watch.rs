@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use quorate_types::{GroupName, Revision};
-use quorate_wire::api::{ApiError, ApiErrorKind, GroupState, WatchGroups, WatchItem};
+use quorate_wire::api::{ApiError, ApiErrorKind, GroupState, ListGroups, WatchGroups, WatchItem};
 use tokio::sync::mpsc;
 
 use crate::backoff::Backoff;
 use crate::client::Client;
+use crate::error::{Error, ErrorKind};
 
 /// Items buffered for a slow watcher. Beyond it the server is slowed down, and if the watcher falls
 /// behind, the server starts it over with a new snapshot.
@@ -58,15 +59,18 @@ pub enum WatchEvent {
 /// A watch of the groups whose name starts with a prefix. Dropping it ends it.
 #[derive(Debug)]
 pub struct GroupWatch {
-    events: mpsc::Receiver<WatchEvent>,
+    events: mpsc::Receiver<Result<WatchEvent, Error>>,
+    error: Option<Error>,
     groups: BTreeMap<GroupName, GroupState>,
     revision: Revision,
 }
 
 impl GroupWatch {
-    /// The next event. `None` only when the runtime shuts down.
+    /// The next event. `None` once the caller may not view the groups (see [`error`](Self::error)),
+    /// or when the runtime shuts down.
     pub async fn next(&mut self) -> Option<WatchEvent> {
         let event = self.events.recv().await?;
+        let event = event.map_err(|it| self.error = Some(it)).ok()?;
         match &event {
             WatchEvent::Snapshot { revision, groups } => {
                 self.groups = groups
@@ -94,6 +98,12 @@ impl GroupWatch {
             WatchEvent::Resync { .. } => {}
         }
         Some(event)
+    }
+
+    /// Why the watch has ended. Start another once the caller has the role.
+    #[must_use]
+    pub fn error(&self) -> Option<&Error> {
+        self.error.as_ref()
     }
 
     /// A group, as of the last event taken.
@@ -141,6 +151,7 @@ impl Client {
         tokio::spawn(watcher.run());
         GroupWatch {
             events,
+            error: None,
             groups: BTreeMap::new(),
             revision: Revision::ZERO,
         }
@@ -151,7 +162,7 @@ struct Watcher {
     client: Client,
     /// `min_revision` is the newest revision delivered: no server may start from an older one.
     request: WatchGroups,
-    events: mpsc::Sender<WatchEvent>,
+    events: mpsc::Sender<Result<WatchEvent, Error>>,
     /// The snapshot that is being received.
     chunk: Vec<GroupState>,
     /// A snapshot was delivered, so the next one needs a `Resync` before it.
@@ -182,6 +193,12 @@ impl Watcher {
                 backoff.reset();
             }
             let is_refused = !self.client.renews_token(&error) && !error.kind.is_transient();
+            // One server may lag behind a new role, or have ended the watch of a user who had not
+            // needed to log in. A linearizable read settles it.
+            if is_refused && let Some(denied) = self.denial().await {
+                drop(self.events.send(Err(denied)).await);
+                return;
+            }
             if (self.told || is_refused)
                 && self
                     .tell(WatchEvent::Resync {
@@ -203,6 +220,24 @@ impl Watcher {
             }
             tokio::time::sleep(wait).await;
         }
+    }
+
+    async fn denial(&self) -> Option<Error> {
+        let request = ListGroups {
+            prefix: self.request.prefix.clone(),
+            limit: 1,
+            after: None,
+            freshness: Default::default(),
+        };
+        let listed = self.client.read("watch the groups", |api, timeout| {
+            let request = request.clone();
+            async move { api.list_groups(request, timeout).await }
+        });
+        // A failed login is `Invalid`.
+        listed
+            .await
+            .err()
+            .filter(|it| matches!(it.kind(), ErrorKind::Denied | ErrorKind::Invalid))
     }
 
     async fn follow(&mut self, at: usize) -> Result<ApiError, Dropped> {
@@ -272,7 +307,7 @@ impl Watcher {
     }
 
     async fn tell(&self, event: WatchEvent) -> Result<(), Dropped> {
-        self.events.send(event).await.map_err(|_| Dropped)
+        self.events.send(Ok(event)).await.map_err(|_| Dropped)
     }
 }
 

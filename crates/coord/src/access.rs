@@ -5,6 +5,8 @@
 //! absent: the rights to keys, whose rules are in `kv`.
 
 pub(crate) mod approvals;
+mod effects;
+mod nodes;
 pub(crate) mod owners;
 pub(crate) mod permissions;
 
@@ -29,6 +31,9 @@ use crate::state::State;
 
 /// The name of callers that show neither a certificate nor a token. It gets no roles.
 pub const ANONYMOUS: &str = "anonymous";
+
+/// The name under which the servers appear in the audit log.
+pub const SERVERS: &str = "quorate";
 
 /// Stands for all groups.
 pub(crate) const EVERYWHERE: Option<&str> = Some("");
@@ -231,7 +236,13 @@ impl State {
             return Ok(());
         }
         match envelope.command.needs() {
-            Needs::Right(action, on) => self.allow(caller, action, Some(on)),
+            Needs::Right(action, on) => match self.shard_scope(&envelope.command) {
+                // `Operate` alone would ask for the whole cluster.
+                Some(on) => self
+                    .allow(caller, Action::UpdateGroup, Some(&on))
+                    .map_err(|_| denied(caller, action, Some(&on))),
+                None => self.allow(caller, action, Some(on)),
+            },
             Needs::Session(session) => self.allow_session(caller, session),
             Needs::Contend => self.allow(caller, Action::Contend, None),
             Needs::Create(groups) => groups.iter().try_for_each(|(name, _)| {
@@ -267,7 +278,7 @@ impl State {
             AccessChange::Disable => {
                 self.access.is_on = false;
                 // Nobody has a role any more by which it could be approved.
-                Arc::make_mut(&mut self.access.approvals).drop_all();
+                self.drop_waiting_changes();
                 if std::mem::take(&mut self.access.turned_auth_on) {
                     self.auth.turn_off();
                 }
@@ -290,6 +301,22 @@ impl State {
         Self::done()
     }
 
+    /// A user with a reserved name would lend its rights to strangers, or pass for the servers.
+    fn check_new_user(&self, name: &str) -> Result<(), Rejection> {
+        if self.has_planners()
+            && [ANONYMOUS, SERVERS].contains(&name)
+            && self.auth.user(name).is_none()
+        {
+            let found = Message::Quoted { value: name.into() };
+            return Err(Rejection::out_of_bounds(
+                Quantity::User,
+                found,
+                Message::NoReservedUser,
+            ));
+        }
+        Ok(())
+    }
+
     /// False if the user has the role already.
     fn grant_access(&mut self, user: &Principal, grant: &AccessGrant) -> Result<bool, Rejection> {
         check_grant(grant)?;
@@ -303,6 +330,7 @@ impl State {
             ));
         }
         let name = user.as_str();
+        self.check_new_user(name)?;
         self.auth.add_if_missing(name);
         if grant.role == AccessRole::Admin {
             return Ok(self.auth.set_root(name, true));
@@ -353,6 +381,13 @@ impl State {
     ) -> Outcome {
         let mut auth = self.auth.clone();
         auth.change(caller, change).map_err(KvError::from)?;
+        match change {
+            AuthChange::AddUser { name, .. } => self.check_new_user(name)?,
+            AuthChange::ChangePassword { name, password } if self.has_planners() => {
+                auth.set_password(name, password);
+            }
+            _ => {}
+        }
         if self.access.is_on {
             let caller = caller.map_or("", |caller| &caller.user);
             // Turn access control off first; it is what protects the rest.

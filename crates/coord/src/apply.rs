@@ -48,7 +48,10 @@ impl State {
 
     fn apply_command(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
         let mut outcome = match self.authorize(envelope) {
-            Ok(()) => self.execute_or_ask(cx, term, envelope),
+            Ok(()) => {
+                self.note_order(cx, envelope);
+                self.execute_or_ask(cx, term, envelope)
+            }
             Err(denied) => Err(denied),
         };
         if matches!(outcome, Ok(_) | Err(Rejection::NeedsApproval { .. })) {
@@ -209,14 +212,20 @@ impl State {
                 member,
                 kind,
             } => self.set_alarm(*action, *member, *kind),
-            Command::Auth { caller, change } => self.change_auth(caller.as_ref(), change),
+            Command::Auth { caller, change } => {
+                self.enforcing_roles(cx, |state, _| state.change_auth(caller.as_ref(), change))
+            }
             Command::MarkSilent { term: stamp, marks } => self.mark_silent(term, *stamp, marks),
             Command::UnmarkSilent {
                 term: stamp,
                 sessions,
             } => self.unmark_silent(term, *stamp, sessions),
-            Command::RaiseFeatureLevel { level } => self.raise_feature_level(cx, *level),
-            Command::Access { change } => self.change_access(cx, &envelope.principal, change),
+            Command::RaiseFeatureLevel { level } => {
+                self.enforcing_roles(cx, |state, cx| state.raise_feature_level(cx, *level))
+            }
+            Command::Access { change } => self.enforcing_roles(cx, |state, cx| {
+                state.change_access(cx, &envelope.principal, change)
+            }),
             // It is only ever kept for approvals. Without a rule there is nothing to do.
             Command::AskForMembers { .. } => Self::done(),
             Command::Decide { change, decision } => {
@@ -275,6 +284,7 @@ impl State {
             Command::Names(command) => self.execute_in(cx, envelope, command),
             Command::Overload(command) => self.execute_in(cx, envelope, command),
             Command::Divergences(command) => self.execute_in(cx, envelope, command),
+            Command::Audit(command) => self.execute_in(cx, envelope, command),
             Command::ShardMerged { session, shard } => self.merged_shard(cx, *session, shard),
         }
     }

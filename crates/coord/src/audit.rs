@@ -3,27 +3,31 @@
 //!
 //! Deliberately absent: the items themselves. Servers keep them in files.
 
+pub(crate) mod command;
 mod describe;
+mod details;
+mod subjects;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_record::{Approvals, Change, Frontier, Item, Move, Moved, Moves, Subject, hash_of};
+use quorate_record::{
+    Approvals, Change, Frontier, Item, KeyHistory, Move, Moved, Moves, Subject, hash_of,
+};
 use quorate_text::{Message, Quantity};
 use quorate_types::{
-    Cause, ChangeNumber, ClusterTime, GroupName, LogIndex, NAME_BYTES_MAX, NodeName, Phase,
-    Principal, ShardOrder, Term, TraceId, WallTime,
+    Cause, ChangeNumber, ClusterTime, LogIndex, NAME_BYTES_MAX, NodeName, Phase, Principal, Term,
+    TraceId, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::access::AccessChange;
+use crate::access::SERVERS;
 use crate::access::approvals::{AskedChange, Decision, WaitingChange};
 use crate::command::validate;
-use crate::command::{Command, Envelope, RequestKey, Subcommand};
+use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
 use crate::event::Event;
-use crate::kv::{AuthChange, KvChange};
-use crate::operations::command::subjects_of;
+use crate::kv::KvChange;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
@@ -31,6 +35,8 @@ use crate::state::State;
 const NAME_BYTES_TOGETHER: usize = 3 * 1024 * 1024;
 /// The wall clock is noted at most this often, since every note copies the store.
 const CLOCK_EVERY_MS: u64 = 1_000;
+/// From level 3 on, it is also noted when the estimate is off by more.
+const CLOCK_ERROR_MS: u64 = 2;
 /// Most prefixes of keys whose changes are recorded.
 const PREFIXES_MAX: usize = 64;
 /// Items are kept for an hour at least, so that a server that was away finds them at the others.
@@ -46,9 +52,30 @@ pub(crate) struct RecordStore {
     kept_ms: Option<u64>,
     /// The last wall clock of a caller, and the cluster time then.
     clock: (ClusterTime, WallTime),
+    #[serde(skip)]
+    level3: Level3Part,
 }
 
+/// What level 3 adds to a snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Level3Part {
+    keys: KeyHistory,
+    /// Earlier settings of the retention have let older items be deleted.
+    expired_before: WallTime,
+}
+
+/// What a command does, and what it concerns.
+type Order = (Message, Vec<Subject>);
+
 impl RecordStore {
+    pub(crate) fn level3_part(&self) -> &Level3Part {
+        &self.level3
+    }
+
+    pub(crate) fn load_level3_part(&mut self, part: Level3Part) {
+        self.level3 = part;
+    }
+
     /// The record of a new cluster that continues from this one's state. The old items stay with
     /// the old cluster's servers.
     pub(crate) fn of_new_cluster(&self) -> Self {
@@ -56,6 +83,10 @@ impl RecordStore {
             is_on: self.is_on,
             prefixes: self.prefixes.clone(),
             kept_ms: self.kept_ms,
+            level3: Level3Part {
+                keys: self.level3.keys.clone(),
+                ..Level3Part::default()
+            },
             ..Self::default()
         }
     }
@@ -77,6 +108,8 @@ pub(crate) struct Notes {
     pub(crate) was_on: bool,
     /// Nodes whose sessions ended.
     pub(crate) ended: Vec<(NodeName, Cause)>,
+    /// The command, described before it changed the state.
+    order: Option<Order>,
     /// The change that the last missing approval made.
     pub(crate) made: Option<Change>,
     /// Steps of operations that ended, and operations.
@@ -122,6 +155,31 @@ impl State {
         self.record.kept_ms
     }
 
+    /// Items before this time may have been deleted, by the current retention or an earlier one.
+    #[must_use]
+    pub fn record_expired_before(&self, now: WallTime) -> WallTime {
+        let by_current = self.record.kept_ms.map_or(0, |it| now.0.saturating_sub(it));
+        WallTime(by_current).max(self.record.level3.expired_before)
+    }
+
+    /// All keys that the servers have had since feature level 3.
+    #[must_use]
+    pub fn key_history(&self) -> &KeyHistory {
+        &self.record.level3.keys
+    }
+
+    fn key_history_mut(&mut self) -> &mut KeyHistory {
+        &mut Arc::make_mut(&mut self.record).level3.keys
+    }
+
+    pub(crate) fn extend_key_history(&mut self) {
+        if self.has_planners() {
+            for (member, key) in self.member_keys().clone() {
+                self.key_history_mut().add(member, key);
+            }
+        }
+    }
+
     pub(crate) fn keep_record(&mut self, kept_ms: Option<u64>) -> Result<bool, Rejection> {
         if let Some(found) = kept_ms.filter(|kept| *kept < RECORD_KEPT_MS_MIN) {
             return Err(Rejection::out_of_bounds(
@@ -132,6 +190,10 @@ impl State {
         }
         let before = self.record.kept_ms;
         if before != kept_ms {
+            if self.has_planners() {
+                Arc::make_mut(&mut self.record).level3.expired_before =
+                    self.record_expired_before(self.wall_now());
+            }
             Arc::make_mut(&mut self.record).kept_ms = kept_ms;
         }
         Ok(before != kept_ms)
@@ -155,9 +217,86 @@ impl State {
             begun: (events, self.kv.revision()),
             was_on: self.record.is_on,
             ended: Vec::new(),
+            order: None,
             made: None,
             steps: Vec::new(),
         }
+    }
+
+    /// Call it before the command is executed, while the state has the old values.
+    pub(crate) fn note_order(&self, cx: &mut Context<'_>, envelope: &Envelope) {
+        let command = &envelope.command;
+        // A change of access may turn the audit log on.
+        let is_recorded = self.record.is_on || matches!(command, Command::Access { .. });
+        if is_recorded && envelope.request != RequestKey::Internal {
+            let is_foreign = || self.has_planners() && self.ends_foreign_lease(envelope);
+            let on = command.governs().or_else(|| is_foreign().then(Vec::new));
+            cx.notes.order = on.map(|on| (self.describe(command), on));
+        }
+    }
+
+    /// A change that has its approvals, before it is made.
+    pub(crate) fn approved(
+        &self,
+        change: ChangeNumber,
+        waiting: &WaitingChange,
+        decision: &Decision,
+    ) -> Change {
+        let on = match &waiting.change {
+            AskedChange::Command(command) => command.governs(),
+            AskedChange::Members { .. } => None,
+        };
+        let mut on = on.unwrap_or_default();
+        on.extend(
+            self.has_planners()
+                .then(|| Subject::User(waiting.by.to_string())),
+        );
+        Change::Ordered {
+            what: self.describe_change(&waiting.change).into(),
+            on,
+            approvals: Some(Approvals {
+                change,
+                asked_by: waiting.by.clone(),
+                approved_by: waiting.approved_by.iter().cloned().collect(),
+                overridden: match decision {
+                    Decision::Override { reason } => Some(reason.trim().to_owned()),
+                    Decision::Approve | Decision::Reject => None,
+                },
+            }),
+        }
+    }
+
+    /// The tenures in force, as if they began here.
+    fn current_tenures(&self) -> Vec<Move> {
+        let led = self.groups().filter(|it| is_led(it.phase));
+        let tenures = led.filter_map(|group| {
+            let tenure = group.tenure.as_ref()?;
+            Some(Move {
+                group: group.key.name.clone(),
+                tenure: tenure.number,
+                node: tenure.node.clone(),
+                moved: Moved::Began {
+                    token: tenure.token,
+                },
+            })
+        });
+        tenures.collect()
+    }
+
+    /// Begins a restored cluster's audit log with the old one's checkpoint, and returns that item.
+    /// It has no time, because each server restores on its own, and all must make the same bytes.
+    pub fn record_restore(&mut self, old: &Frontier) -> Vec<u8> {
+        let what = Message::Restored {
+            items: old.size(),
+            root: format!("{:?}", old.root()),
+        }
+        .into();
+        let change = Change::Ordered {
+            what,
+            on: vec![Subject::Servers],
+            approvals: None,
+        };
+        self.seal_item(servers(), TraceId::default(), vec![change])
     }
 
     /// The changes of keys that are recorded, since a revision of the key space.
@@ -192,16 +331,29 @@ impl State {
         let (begun, keys_begun) = cx.notes.begun;
         let (then, wall) = self.record.clock;
         let is_old = wall.0 == 0 || self.cluster_time.ms_since(then) >= CLOCK_EVERY_MS;
-        if is_old && envelope.wall > WallTime::default() {
+        // Cluster time stands still during an outage.
+        let has_jumped =
+            self.has_planners() && envelope.wall.0.abs_diff(self.wall_now().0) > CLOCK_ERROR_MS;
+        if (is_old || has_jumped) && envelope.wall > WallTime::default() {
             Arc::make_mut(&mut self.record).clock = (self.cluster_time, envelope.wall);
         }
         let mut changes = Vec::new();
-        let made = cx.notes.made.take();
-        changes.extend(made.or_else(|| outcome.and_then(|outcome| ordered(envelope, outcome))));
+        let (made, order) = (cx.notes.made.take(), cx.notes.order.take());
+        changes
+            .extend(made.or_else(|| outcome.and_then(|outcome| ordered(envelope, order, outcome))));
         let ended = std::mem::take(&mut cx.notes.ended).into_iter();
         changes.append(&mut cx.notes.steps);
         changes.extend(ended.map(|(node, cause)| Change::SessionEnded { node, cause }));
         let mut moves: Vec<Move> = cx.events[begun..].iter().filter_map(move_of).collect();
+        if self.has_planners() && cx.notes.was_on != self.record.is_on {
+            // To say who led at a time, a reader needs the gaps, and the leaders after each.
+            if let Some(Change::Ordered { on, .. }) = changes.first_mut() {
+                on.push(Subject::Servers);
+            }
+            if self.record.is_on {
+                moves = self.current_tenures();
+            }
+        }
         let mut keys = self.changed_keys(keys_begun);
         let by = match changes.first().or(keys.first()) {
             Some(Change::Ordered { .. } | Change::Key { .. }) => user_of(envelope),
@@ -262,6 +414,13 @@ impl State {
                 what.adapt_to(self.feature_level);
             }
         }
+        let number = self.record.tree.size();
+        let item = self.seal_item(by, trace, changes).into();
+        events.push(Event::Recorded { number, item });
+    }
+
+    /// Adds an item to the tree, and returns its bytes.
+    fn seal_item(&mut self, by: Principal, trace: TraceId, changes: Vec<Change>) -> Vec<u8> {
         let item = Item {
             index: self.applied_index,
             term: self.applied_term,
@@ -272,11 +431,8 @@ impl State {
             changes,
         };
         let bytes = item.encode();
-        let tree = &mut Arc::make_mut(&mut self.record).tree;
-        let number = tree.size();
-        tree.add(hash_of(&bytes));
-        let item = bytes.into();
-        events.push(Event::Recorded { number, item });
+        Arc::make_mut(&mut self.record).tree.add(hash_of(&bytes));
+        bytes
     }
 }
 
@@ -294,32 +450,11 @@ fn take_some<T>(all: &mut Vec<T>, name_bytes: impl Fn(&T) -> usize) -> Vec<T> {
 
 /// Who decides what nobody ordered.
 fn servers() -> Principal {
-    Principal::new("quorate").expect("a constant, valid name")
+    Principal::new(SERVERS).expect("a constant, valid name")
 }
 
-/// A change that has its approvals.
-pub(crate) fn approved(
-    change: ChangeNumber,
-    waiting: &WaitingChange,
-    decision: &Decision,
-) -> Change {
-    let on = match &waiting.change {
-        AskedChange::Command(command) => command.governs(),
-        AskedChange::Members { .. } => None,
-    };
-    Change::Ordered {
-        what: waiting.change.describe().into(),
-        on: on.unwrap_or_default(),
-        approvals: Some(Approvals {
-            change,
-            asked_by: waiting.by.clone(),
-            approved_by: waiting.approved_by.iter().cloned().collect(),
-            overridden: match decision {
-                Decision::Override { reason } => Some(reason.trim().to_owned()),
-                Decision::Approve | Decision::Reject => None,
-            },
-        }),
-    }
+fn is_led(phase: Phase) -> bool {
+    matches!(phase, Phase::Active | Phase::Draining | Phase::Revoking)
 }
 
 /// The beginning or end of a tenure that an event tells of.
@@ -334,7 +469,7 @@ fn move_of(event: &Event) -> Option<Move> {
     else {
         return None;
     };
-    let led = matches!(from, Phase::Active | Phase::Draining | Phase::Revoking);
+    let led = is_led(*from);
     let moved = match to {
         Phase::Active if !led => Moved::Began {
             token: tenure.token,
@@ -361,7 +496,7 @@ fn user_of(envelope: &Envelope) -> Principal {
 }
 
 /// What somebody ordered, or the servers decided.
-fn ordered(envelope: &Envelope, outcome: &Outcome) -> Option<Change> {
+fn ordered(envelope: &Envelope, order: Option<Order>, outcome: &Outcome) -> Option<Change> {
     match &envelope.command {
         Command::Elected { leader, votes } if outcome.is_ok() => {
             return Some(Change::Elected {
@@ -372,16 +507,12 @@ fn ordered(envelope: &Envelope, outcome: &Outcome) -> Option<Change> {
         Command::MemberKeys { keys } if outcome.is_ok() => return Some(Change::Keys(keys.clone())),
         _ => {}
     }
-    if envelope.request == RequestKey::Internal {
-        return None;
-    }
-    // First, since writes of keys are not put into words.
-    let on = envelope.command.governs()?;
+    let (what, on) = order?;
     let what = match outcome {
-        Ok(_) => envelope.command.describe(),
+        Ok(_) => what,
         Err(Rejection::NeedsApproval { change, .. }) => Message::AskForApprovals {
             change: *change,
-            command: Box::new(envelope.command.describe()),
+            command: Box::new(what),
         },
         Err(_) => return None,
     };
@@ -390,105 +521,4 @@ fn ordered(envelope: &Envelope, outcome: &Outcome) -> Option<Change> {
         on,
         approvals: None,
     })
-}
-
-impl Command {
-    /// What it concerns, if somebody governs by it. Every variant is listed, so that a new one
-    /// cannot be forgotten.
-    fn governs(&self) -> Option<Vec<Subject>> {
-        let group = |name: &GroupName| Subject::Group(name.clone());
-        match self {
-            Self::CreateGroups { groups } => {
-                Some(groups.iter().map(|(name, _)| group(name)).collect())
-            }
-            Self::UpdateGroup { group: name, .. }
-            | Self::DeleteGroup { group: name, .. }
-            | Self::AbortTransfer { group: name } => Some(vec![group(name)]),
-            Self::Transfer {
-                group: name, to, ..
-            } => {
-                let to = to.iter().cloned().map(Subject::Node);
-                Some([group(name)].into_iter().chain(to).collect())
-            }
-            Self::AdmitNode { node, .. } => Some(vec![Subject::Node(node.clone())]),
-            Self::Access { change } => Some(change.users()),
-            Self::Auth { change, .. } => Some(change.users()),
-            Self::StartOperation { plan } => Some(subjects_of(plan)),
-            Self::CreateShards { set, .. } => Some(vec![group(set)]),
-            Self::SteerShards { order } => Some(match order {
-                ShardOrder::Move { shard, from, to } => {
-                    let nodes = [from, to].into_iter().cloned().map(Subject::Node);
-                    [group(shard)].into_iter().chain(nodes).collect()
-                }
-                ShardOrder::Drain { node } | ShardOrder::Fill { node } => {
-                    vec![Subject::Node(node.clone())]
-                }
-                ShardOrder::Rebalance { set: name }
-                | ShardOrder::Delete { set: name }
-                | ShardOrder::Change { set: name, .. }
-                | ShardOrder::Split { shard: name }
-                | ShardOrder::Merge { shard: name } => vec![group(name)],
-            }),
-            Self::SteerOperation { .. }
-            | Self::RevokeSession { .. }
-            | Self::Rebalance { .. }
-            | Self::Alarm { .. }
-            | Self::AskForMembers { .. }
-            | Self::Decide { .. } => Some(Vec::new()),
-            Self::Shards(command) => command.audit().map(|(_, on)| on),
-            Self::Operations(command) => command.audit().map(|(_, on)| on),
-            Self::Names(command) => command.audit().map(|(_, on)| on),
-            Self::Overload(command) => command.audit().map(|(_, on)| on),
-            Self::Divergences(command) => command.audit().map(|(_, on)| on),
-            Self::OpenSession { .. }
-            | Self::CloseSession { .. }
-            | Self::ExpireSessions { .. }
-            | Self::VacateTenures { .. }
-            | Self::Advance
-            | Self::Contend { .. }
-            | Self::Withdraw { .. }
-            | Self::Report { .. }
-            | Self::ReportFaulty { .. }
-            | Self::WithdrawReport { .. }
-            | Self::Kv { .. }
-            | Self::CompactKv { .. }
-            | Self::GrantLease { .. }
-            | Self::RevokeLease { .. }
-            | Self::MarkSilent { .. }
-            | Self::UnmarkSilent { .. }
-            | Self::RaiseFeatureLevel { .. }
-            | Self::MemberKeys { .. }
-            | Self::Elected { .. }
-            | Self::OfferSteps { .. }
-            | Self::ReportStep { .. }
-            | Self::HostShards { .. }
-            | Self::ShardMerged { .. } => None,
-        }
-    }
-}
-
-impl AccessChange {
-    /// The users that it concerns.
-    fn users(&self) -> Vec<Subject> {
-        match self {
-            Self::Grant { user, .. } | Self::Revoke { user, .. } => {
-                vec![Subject::User(user.to_string())]
-            }
-            _ => Vec::new(),
-        }
-    }
-}
-
-impl AuthChange {
-    /// The users that it concerns.
-    fn users(&self) -> Vec<Subject> {
-        match self {
-            Self::AddUser { name, .. }
-            | Self::DeleteUser { name }
-            | Self::ChangePassword { name, .. }
-            | Self::GrantRole { user: name, .. }
-            | Self::RevokeRole { user: name, .. } => vec![Subject::User(name.clone())],
-            _ => Vec::new(),
-        }
-    }
 }

@@ -21,6 +21,7 @@ use crate::access::AccessChange;
 use crate::access::approvals::Decision;
 use crate::access::owners::NameCommand;
 use crate::access::permissions::Needs;
+use crate::audit::command::AuditCommand;
 use crate::context::Context;
 use crate::divergences::DivergenceCommand;
 use crate::kv::{AuthChange, KvCaller, KvOp};
@@ -373,6 +374,8 @@ pub enum Command {
     Overload(OverloadCommand),
     /// A command about divergences, from feature level 3 on.
     Divergences(DivergenceCommand),
+    /// A command about the audit log, from feature level 3 on.
+    Audit(AuditCommand),
 }
 
 /// The commands of one subsystem, which are defined entirely in its folder.

@@ -73,6 +73,7 @@ impl Command {
             Self::Names(command) => command.feature_level(),
             Self::Overload(command) => command.feature_level(),
             Self::Divergences(command) => command.feature_level(),
+            Self::Audit(command) => command.feature_level(),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::RevokeSession { .. }
@@ -143,6 +144,7 @@ impl State {
         if self.has_planners() {
             self.retire_level2_timers(cx);
             self.claim_live_names();
+            self.extend_key_history();
         }
         Self::done()
     }

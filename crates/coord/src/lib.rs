@@ -32,7 +32,8 @@ pub use access::approvals::{
     WaitingChange,
 };
 pub use access::owners::NameCommand;
-pub use access::{ANONYMOUS, AccessChange};
+pub use access::{ANONYMOUS, AccessChange, SERVERS};
+pub use audit::command::AuditCommand;
 pub use command::validate::{DEADLINE_MS_MAX, PREFER_MAX};
 pub use command::{AlarmAction, AlarmKind, Command, Envelope, RequestKey};
 pub use divergences::DivergenceCommand;

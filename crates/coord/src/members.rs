@@ -64,6 +64,7 @@ impl State {
 
     pub(crate) fn record_keys(&mut self, keys: &[(ReplicaId, PublicKey)]) -> Outcome {
         Arc::make_mut(&mut self.members).keys = keys.iter().copied().collect();
+        self.extend_key_history();
         Self::done()
     }
 

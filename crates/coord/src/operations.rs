@@ -342,7 +342,7 @@ impl State {
     }
 
     /// Marks the operations as changed, which wakes their agents.
-    fn touch_operations(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn touch_operations(&mut self, cx: &mut Context<'_>) {
         let now = self.revision_next();
         Arc::make_mut(&mut self.operations).ordered_at = now;
         cx.changed = true;

@@ -165,6 +165,10 @@ impl State {
         self.session(key.id).filter(|s| s.key == key)
     }
 
+    pub(crate) fn set_session_user(&mut self, id: SessionId, user: &Principal) {
+        Arc::make_mut(&mut self.sessions.by_id[&id]).principal = user.clone();
+    }
+
     /// Numbers the next directive to a session, if it lives.
     pub(crate) fn next_directive(&mut self, id: SessionId) -> Option<(SessionKey, DirectiveSeq)> {
         let session = Arc::make_mut(self.sessions.by_id.get_mut(&id)?);

@@ -56,7 +56,7 @@ impl Serialize for Image {
         let has_access = self.first.feature_level >= FEATURE_LEVEL_OF_ACCESS;
         let has_planners = self.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS;
         let mut parts =
-            to.serialize_tuple(1 + 5 * usize::from(has_access) + 7 * usize::from(has_planners))?;
+            to.serialize_tuple(1 + 5 * usize::from(has_access) + 8 * usize::from(has_planners))?;
         parts.serialize_element(&self.first)?;
         if has_access {
             parts.serialize_element(&self.access)?;
@@ -73,6 +73,7 @@ impl Serialize for Image {
             parts.serialize_element(&self.overload)?;
             parts.serialize_element(&self.first.kv.level3_part())?;
             parts.serialize_element(&self.divergences)?;
+            parts.serialize_element(self.record.level3_part())?;
         }
         parts.end()
     }
@@ -123,12 +124,14 @@ impl<'de> Deserialize<'de> for Image {
                     let part = parts.next_element()?.ok_or_else(|| missing(11))?;
                     image.first.kv.load_level3_part(part);
                     image.divergences = parts.next_element()?.ok_or_else(|| missing(12))?;
+                    let part = parts.next_element()?.ok_or_else(|| missing(13))?;
+                    Arc::make_mut(&mut image.record).load_level3_part(part);
                 }
                 Ok(image)
             }
         }
 
-        from.deserialize_tuple(13, Parts)
+        from.deserialize_tuple(14, Parts)
     }
 }
 

@@ -29,7 +29,7 @@ pub struct Checkpoint {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckpointError {
     /// It is no checkpoint.
-    #[error("this is no checkpoint of a record")]
+    #[error("this is no checkpoint of an audit log")]
     Malformed,
     /// No known server signed it.
     #[error("no server whose key is known signed this checkpoint: it was changed, or is forged")]
@@ -81,6 +81,34 @@ impl Checkpoint {
         )
     }
 
+    /// Reads a signed checkpoint without verifying the signature.
+    ///
+    /// # Errors
+    /// [`CheckpointError::Malformed`].
+    pub fn parse(note: &str) -> Result<Self, CheckpointError> {
+        let mut lines = note.lines();
+        let mut parse = || {
+            Some(Self {
+                origin: lines.next()?.to_owned(),
+                size: lines.next()?.parse().ok()?,
+                root: Hash(BASE64.decode(lines.next()?).ok()?.try_into().ok()?),
+            })
+        };
+        parse().ok_or(CheckpointError::Malformed)
+    }
+
+    /// Whether a note is this checkpoint with a key's signature, and nothing else.
+    #[must_use]
+    pub fn is_signed(&self, note: &str, key: &PublicKey) -> bool {
+        let text = self.text();
+        let signature = || {
+            let line = note.strip_prefix(&format!("{text}\n\u{2014} {} ", self.origin))?;
+            let signed = BASE64.decode(line.strip_suffix('\n')?).ok()?;
+            Signature::from_bytes(signed.strip_prefix(&key_number(&self.origin, key))?)
+        };
+        signature().is_some_and(|it| key.verifies(text.as_bytes(), &it))
+    }
+
     /// Reads a signed checkpoint, and says which server's signature on it is genuine.
     ///
     /// # Errors
@@ -89,41 +117,15 @@ impl Checkpoint {
         note: &str,
         keys: &BTreeMap<ReplicaId, PublicKey>,
     ) -> Result<(Self, ReplicaId), CheckpointError> {
+        let checkpoint = Self::parse(note)?;
         let (text, signatures) = note.split_once("\n\n").ok_or(CheckpointError::Malformed)?;
-        let text = format!("{text}\n");
-        let mut lines = text.lines();
-        let mut line = || lines.next().ok_or(CheckpointError::Malformed);
-        let (origin, size, root) = (line()?.to_owned(), line()?, line()?);
-        let root = BASE64
-            .decode(root)
-            .ok()
-            .and_then(|root| root.try_into().ok());
-        let checkpoint = Self {
-            size: size.parse().map_err(|_| CheckpointError::Malformed)?,
-            root: Hash(root.ok_or(CheckpointError::Malformed)?),
-            origin,
-        };
-        for line in signatures.lines() {
-            let signed = line.strip_prefix("\u{2014} ").and_then(|line| {
-                let (name, signed) = line.split_once(' ')?;
-                (name == checkpoint.origin).then(|| BASE64.decode(signed).ok())?
-            });
-            let Some((number, signature)) = signed.as_deref().and_then(|it| it.split_at_checked(4))
-            else {
-                continue;
-            };
-            let Some(signature) = Signature::from_bytes(signature) else {
-                continue;
-            };
-            let signer = keys.iter().find(|(_, key)| {
-                key_number(&checkpoint.origin, key) == number
-                    && key.verifies(text.as_bytes(), &signature)
-            });
-            if let Some((member, _)) = signer {
-                return Ok((checkpoint, *member));
-            }
-        }
-        Err(CheckpointError::Unsigned)
+        // Witnesses of other logs add lines of their own.
+        let signer = signatures.lines().find_map(|line| {
+            let note = format!("{text}\n\n{line}\n");
+            keys.iter()
+                .find(|(_, key)| checkpoint.is_signed(&note, key))
+        });
+        Ok((checkpoint, *signer.ok_or(CheckpointError::Unsigned)?.0))
     }
 }
 

@@ -127,13 +127,13 @@ pub struct Approvals {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ItemError {
     /// It has another format.
-    #[error("an item of the record has format {found}, and this release reads {FORMAT}")]
+    #[error("an item of the audit log has format {found}, and this release reads {FORMAT}")]
     Format {
         /// Its format.
         found: u8,
     },
     /// Its bytes are no item.
-    #[error("an item of the record is damaged")]
+    #[error("an item of the audit log is damaged")]
     Damaged,
 }
 

@@ -77,6 +77,23 @@ pub fn has_item(proof: &[Hash], (item, hash): (u64, Hash), (size, root): (u64, H
     item < size && root_with(proof, item, hash, 0, size) == Some(root)
 }
 
+/// The tree over the items before one, taken from that item's proof in a tree of `size` items. It
+/// is not verified: add the remaining items, and compare the root.
+#[must_use]
+pub fn frontier_before(proof: &[Hash], item: u64, size: u64) -> Option<crate::Frontier> {
+    let (mut from, mut to, mut peaks) = (0, size, Vec::new());
+    for sibling in proof.iter().rev() {
+        let middle = from + half(to - from);
+        if item < middle {
+            to = middle;
+        } else {
+            peaks.push(*sibling);
+            from = middle;
+        }
+    }
+    crate::Frontier::new(item, peaks)
+}
+
 /// The root over the items from one number to before another that a proof gives.
 fn root_with(proof: &[Hash], item: u64, hash: Hash, from: u64, to: u64) -> Option<Hash> {
     if to - from == 1 {

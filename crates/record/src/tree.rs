@@ -44,6 +44,18 @@ pub struct Frontier {
 }
 
 impl Frontier {
+    /// The edge of a tree with so many items. `None` if that takes another number of hashes.
+    #[must_use]
+    pub fn new(size: u64, peaks: Vec<Hash>) -> Option<Self> {
+        Some(Self { size, peaks }).filter(Self::is_consistent)
+    }
+
+    /// The roots of its complete subtrees, the largest first.
+    #[must_use]
+    pub fn peaks(&self) -> &[Hash] {
+        &self.peaks
+    }
+
     /// How many items the tree has.
     #[must_use]
     pub fn size(&self) -> u64 {

@@ -130,6 +130,7 @@ impl WriteCost {
         if let Command::Shards(ShardCommand::Report { .. })
         | Command::ReportStep { .. }
         | Command::Overload(_)
+        | Command::Names(quorate_coord::NameCommand::Adopt { .. })
         | Command::Operations(
             OperationCommand::Offer { .. } | OperationCommand::EndStep { .. },
         ) = command

@@ -113,7 +113,7 @@ impl Replica {
             votes: votes.map(|(voter, vote)| (*voter, *vote)).collect(),
         };
         let envelope = Self::own_envelope(self.state.cluster_time(), command);
-        self.consensus.prepare_opening(envelope);
+        self.consensus.prepare_opening(self.wall.date(envelope));
     }
 
     /// The form in which a message of the protocol is sent.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_consensus::{SnapshotMeta, WriteSeq};
 use quorate_coord::State;
-use quorate_types::{FeatureLevel, LogIndex, ReplicaId};
+use quorate_types::{FeatureLevel, LogIndex, ReplicaId, WallTime};
 
 use crate::call::{CallId, Request};
 use crate::comparison::StateDigest;
@@ -95,6 +95,8 @@ pub enum Input {
         /// The expected length of a stall.
         lasts: Duration,
     },
+    /// A reading of the wall clock, with which a leader dates its entries.
+    WallClock(WallTime),
     /// The process will stop: hand leadership over if this replica leads.
     HandOver,
 }

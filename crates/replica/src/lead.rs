@@ -528,7 +528,7 @@ impl Replica {
         let stamp = serving.stamp_at(now);
         let (origins, envelopes): (Vec<_>, Vec<_>) = proposals
             .into_iter()
-            .map(|(origin, proposal)| (origin, proposal.into_envelope(stamp)))
+            .map(|(origin, proposal)| (origin, self.wall.date(proposal.into_envelope(stamp))))
             .unzip();
         let ends: Vec<_> = envelopes
             .iter()
@@ -586,7 +586,7 @@ impl Replica {
     /// A command of this replica itself.
     pub(crate) fn own_envelope(cluster_time: ClusterTime, command: Command) -> Envelope {
         Envelope {
-            principal: Principal::new("quorate").expect("a constant, valid name"),
+            principal: Principal::new(quorate_coord::SERVERS).expect("a constant, valid name"),
             request: RequestKey::Internal,
             trace: TraceId::default(),
             wall: WallTime::default(),
@@ -606,6 +606,7 @@ impl Replica {
     ) -> Result<LogIndex, Refusal> {
         let serving = self.serving_mut().expect("only a serving leader proposes");
         let envelope = Self::own_envelope(serving.stamp_at(now), command);
+        let envelope = self.wall.date(envelope);
         match self.consensus.propose(now, vec![envelope], orders) {
             Ok(index) => Ok(index),
             Err(error) => {

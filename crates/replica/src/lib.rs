@@ -36,6 +36,7 @@ mod status;
 mod taken;
 #[cfg(test)]
 mod tests;
+mod wall_clock;
 mod witness;
 
 pub use call::{CallId, MembersRefused, Proposal, Refusal, RefusedBecause, Request, Response};

@@ -28,6 +28,7 @@ use crate::revocation::Revocations;
 use crate::silence::Silence;
 use crate::status::Status;
 use crate::taken::Taken;
+use crate::wall_clock::WallClock;
 
 /// One server of the backbone, without its I/O.
 ///
@@ -59,6 +60,7 @@ pub struct Replica {
     pub(crate) comparison: Comparison,
     pub(crate) levels: Levels,
     pub(crate) ballots: Ballots,
+    pub(crate) wall: WallClock,
     /// Why to stop after this step. Its other outputs are sent first.
     pub(crate) fatal: Option<FatalError>,
     /// The leader last announced by consensus.
@@ -104,6 +106,7 @@ impl Replica {
             comparison: Comparison::default(),
             levels: Levels::default(),
             ballots: Ballots::default(),
+            wall: WallClock::default(),
             fatal: None,
             known_leader: None,
             last_step: now,
@@ -119,6 +122,7 @@ impl Replica {
         let now = now.max(self.last_step);
         let begun = out.len();
         self.note_stall(now);
+        self.wall.advance(now);
         if let Input::Persisted { through } = input {
             self.disk.persisted(through, now);
         }
@@ -139,6 +143,7 @@ impl Replica {
                 self.consensus.on_peer_connected(now, peer, &mut orders);
             }
             Input::PeerLevel { peer, level } => self.levels.note(peer, level),
+            Input::WallClock(wall) => self.wall.set(wall),
             Input::MayStall { lasts } => self.consensus.expect_stall(lasts),
             Input::PeerGone { peer } => self.consensus.on_peer_gone(now, peer, &mut orders),
             Input::Peer { from, message } => self.on_peer(now, from, message, &mut orders, out),

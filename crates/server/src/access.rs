@@ -94,6 +94,7 @@ pub const CALLS: &[(&str, Needs)] = &[
     // For who leads the group, and for operators: checked by the state that is proven.
     ("/quorate.v1.Quorate/ProveTenure", User),
     ("/quorate.v1.Quorate/ListKeys", Role(Action::View)),
+    ("/quorate.v1.Quorate/ListKeyHistory", Role(Action::View)),
     ("/quorate.v1.Quorate/ReadRecord", Role(Action::View)),
     ("/quorate.v1.Quorate/ProveRecord", Role(Action::View)),
     ("/quorate.v1.Quorate/StartOperation", Role(Action::Operate)),
@@ -263,7 +264,7 @@ pub(crate) async fn await_rights(api: &ApiState, request: &mut Request) -> Resul
 /// # Errors
 /// [`Refused`]: the call must not be served.
 pub(crate) async fn admit(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
-    match judge(api, request).await {
+    let judged = match judge(api, request).await {
         // Clients take a refusal as final, so it must not come from a server that lags.
         Err(Refused::Stranger | Refused::BadToken | Refused::Denied(_))
             if shows_credentials(request) && witness::refusal(api).is_none() =>
@@ -281,6 +282,41 @@ pub(crate) async fn admit(api: &ApiState, request: &mut Request) -> Result<(), R
             judge(api, request).await
         }
         judged => judged,
+    };
+    if matches!(judged, Err(Refused::Stranger | Refused::Denied(_))) {
+        api.note_denied(&caller_of(request), request.uri().path());
+    }
+    judged
+}
+
+fn caller_of(request: &Request) -> Principal {
+    request
+        .extensions()
+        .get()
+        .cloned()
+        .unwrap_or_else(crate::tls::anonymous)
+}
+
+/// An admitted call, which its handler may still deny.
+pub(crate) struct Admitted(Principal, axum::http::Uri);
+
+impl Admitted {
+    pub(crate) fn of(request: &Request) -> Self {
+        Self(caller_of(request), request.uri().clone())
+    }
+
+    /// Has the call recorded if it was denied.
+    pub(crate) fn note(self, api: &ApiState, response: &Response) {
+        let status = Status::from_header_map(response.headers());
+        match status.filter(|it| it.code() == tonic::Code::PermissionDenied) {
+            Some(status) => {
+                api.note_denied(&self.0, &format!("{}: {}", self.1.path(), status.message()));
+            }
+            None if response.status() == StatusCode::FORBIDDEN => {
+                api.note_denied(&self.0, self.1.path());
+            }
+            None => {}
+        }
     }
 }
 
@@ -308,8 +344,7 @@ async fn judge(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
     if !state.is_guarded() {
         return Ok(());
     }
-    let caller = request.extensions().get::<Principal>().cloned();
-    let caller = caller.unwrap_or_else(crate::tls::anonymous);
+    let caller = caller_of(request);
     let Some(user) = state.auth().user(caller.as_str()) else {
         return Err(Refused::Stranger);
     };
@@ -342,7 +377,10 @@ pub(crate) async fn guard(
         behind => behind,
     };
     let Err(refused) = admitted else {
-        return next.run(request).await;
+        let admitted = Admitted::of(&request);
+        let response = next.run(request).await;
+        admitted.note(&api, &response);
+        return response;
     };
     let (status, kind, message) = match refused {
         Refused::Unknown => return crate::http::unknown_path(is_grpc),
@@ -419,6 +457,11 @@ pub(crate) fn allow(
     state
         .allow(caller, action, on)
         .map_err(|denied| ApiError::new(ApiErrorKind::PermissionDenied, denied.to_string()))
+}
+
+/// Whether a caller may see the groups with this prefix.
+pub(crate) fn may_view(state: &quorate_coord::State, caller: &Principal, on: &str) -> bool {
+    state.allow(caller, Action::View, Some(on)).is_ok()
 }
 
 #[cfg(test)]

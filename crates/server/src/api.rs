@@ -61,6 +61,7 @@ use crate::publish::kv_hub::KvHub;
 use crate::publish::node_hub::NodeHub;
 use crate::publish::{Publisher, Version};
 use crate::record::RecordView;
+use crate::record::notes::Denials;
 use crate::server::CALL_TIMEOUT;
 use crate::threads::step::RoleView;
 use crate::threads::watchdog::Watched;
@@ -96,6 +97,7 @@ pub(crate) struct ApiState {
     pub(crate) key: MemberKey,
     pub(crate) drift: DriftBound,
     pub(crate) record: RecordView,
+    pub(crate) denials: Denials,
     pub(crate) ttl_ms_min_safe: u64,
     /// Bounds of the backbone's timing.
     pub(crate) timing: TimingConfig,
@@ -228,6 +230,39 @@ impl ApiState {
             contract,
             command,
         }))
+    }
+
+    /// Like [`propose_as`](Self::propose_as), in the servers' own name.
+    pub(crate) async fn propose_own(&self, command: Command) -> bool {
+        self.propose_as(
+            Principal::new(quorate_coord::SERVERS).expect("a valid name"),
+            command,
+        )
+        .await
+    }
+
+    /// Proposes a command that no client has sent. True once this server sees its effect.
+    pub(crate) async fn propose_as(&self, user: Principal, command: Command) -> bool {
+        if self.publisher.version().state.feature_level() < command.feature_level() {
+            return false;
+        }
+        let request = self.proposal(
+            user,
+            Default::default(),
+            RequestKey::Unkeyed,
+            api::CONTRACT,
+            command,
+        );
+        let Response::Applied {
+            index,
+            outcome: Ok(_),
+        } = self.calls.call(request).await
+        else {
+            return false;
+        };
+        tokio::time::timeout(REACH_TIMEOUT, self.publisher.reached(index, Revision::ZERO))
+            .await
+            .is_ok()
     }
 
     /// Proposes a change by a caller without a session, and waits for its reply.

@@ -3,4 +3,5 @@
 
 pub(crate) mod boot;
 pub(crate) mod recover;
+pub(crate) mod rescued_log;
 pub(crate) mod saved;

@@ -36,6 +36,7 @@ pub use access::{CALLS, Needs};
 pub use config::{ConfigError, ConfigFile, Joined, ServerConfig};
 pub use data::boot::{BootError, Whose, identity_in};
 pub use data::recover::{Dropped, Rescued};
+pub use data::rescued_log::RescuedLog;
 pub use data::saved::{Restored, Saved, SavedError, SavedSummary};
 pub use entry_label::EntryLabel;
 pub use etcd::json_paths;

@@ -37,6 +37,8 @@ pub(crate) struct Metrics {
     pub(crate) shards_leaderless: Gauge,
     pub(crate) shards_under_replicated: Gauge,
     pub(crate) shards_stuck: Gauge,
+    pub(crate) audit_damaged: Gauge,
+    pub(crate) calls_denied: Counter,
     pub(crate) divergences_open: Gauge,
     pub(crate) divergences_unsaved: Gauge,
     pub(crate) operations_running: Gauge,
@@ -238,6 +240,14 @@ impl Metrics {
             operations_paused: gauge(
                 "quorate_operations_paused",
                 "Operations that wait for an operator.",
+            ),
+            audit_damaged: gauge(
+                "quorate_audit_damaged",
+                "1 while this server's audit log is damaged or incomplete.",
+            ),
+            calls_denied: counter(
+                "quorate_calls_denied_total",
+                "Calls and logins that access control has denied.",
             ),
             divergences_open: gauge(
                 "quorate_divergences_open",

@@ -27,6 +27,9 @@ use crate::peer::{self, Introduction, Levels, PeerListener, Peers};
 use crate::publish::kv_hub::KvHub;
 use crate::publish::node_hub::NodeHub;
 use crate::publish::{Clocks, Publisher};
+use crate::record::exchange::Exchange;
+use crate::record::keeper::Keeper;
+use crate::record::{RecordView, notes};
 use crate::stop::{Stop, StopReason};
 use crate::threads::inbox::Inbox;
 use crate::threads::scrub::Scrubber;
@@ -35,7 +38,7 @@ use crate::threads::step::{Reach, RoleView, StepThread};
 use crate::threads::watchdog::{self, Watched};
 use crate::threads::{apply, planner, record as recording, scrub, snapshot, writer};
 use crate::tls::{Ports, TlsError};
-use crate::{clock, probes, record, upkeep};
+use crate::{clock, probes, upkeep};
 
 /// How long a call may wait for a leader, or for its answer.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -298,7 +301,7 @@ fn start(
         stop.clone(),
     )
     .map_err(StartError::System)?;
-    let record_folder = config.data_dir.join("record");
+    let record_folder = quorate_storage::RecordFolder::of(&config.data_dir);
     let (record, readable, record_thread) =
         recording::spawn(record_folder.clone(), &state, stop.clone())
             .map_err(StartError::System)?;
@@ -382,15 +385,14 @@ fn start(
         data_dir: data_dir.clone(),
         disks: std::sync::Mutex::default(),
     });
-    let (record_upkeep, record_exchange) = record::Upkeep::new(record::Parts {
+    let (record_exchange, fetcher) = Exchange::new(
         own,
-        known: membership.clone(),
-        folder: record_folder,
-        readable,
-        recorder,
-        publisher: Arc::clone(&publisher),
-        peers: Arc::clone(&peers),
-    });
+        membership.clone(),
+        RecordView::new(record_folder, readable),
+        Arc::clone(&publisher),
+        Arc::clone(&peers),
+    );
+    let keeper = Keeper::new(record_exchange.clone(), fetcher, recorder);
     let admission = Arc::new(Admission::new(Arc::clone(&metrics), memory));
     let kv_hub = KvHub::new(
         Arc::clone(&admission),
@@ -423,6 +425,7 @@ fn start(
             metrics: Arc::clone(&metrics),
         },
         contact: Contact::default(),
+        denials: notes::Denials::default(),
         publisher: Arc::clone(&publisher),
         node_hub,
         kv_hub: Arc::clone(&kv_hub),
@@ -481,7 +484,8 @@ fn start(
         record: record_exchange,
         peering: peering.clone(),
     }));
-    runtime.spawn(record_upkeep.run_forever());
+    runtime.spawn(keeper.run_forever(Arc::clone(&api.metrics)));
+    runtime.spawn(notes::propose_forever(Arc::clone(&api)));
     peering.spawn(membership::follow_forever(Roster {
         own,
         known: membership,

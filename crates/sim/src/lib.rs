@@ -49,6 +49,7 @@ pub mod step_history;
 pub mod stores;
 pub mod stream;
 pub mod summary;
+pub mod teams;
 pub mod trace;
 pub mod watch;
 mod witness;

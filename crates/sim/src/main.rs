@@ -10,7 +10,7 @@ use quorate_sim::scenarios;
 use quorate_sim::shrink::shrink;
 use quorate_sim::summary::replay;
 use quorate_sim::trace::Trace;
-use quorate_sim::{databases, fleet, floods, stores};
+use quorate_sim::{databases, fleet, floods, stores, teams};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -21,6 +21,7 @@ fn main() -> ExitCode {
         Some(name) => run_scenarios(&options, name),
         None if options.stores => run_small(&options, "stores", stores::run, &stores::EXPECTED),
         None if options.fleet => run_small(&options, "fleet", fleet::run, &fleet::EXPECTED),
+        None if options.teams => run_small(&options, "teams", teams::run, &teams::EXPECTED),
         None if options.floods => run_small(&options, "floods", floods::run, &floods::EXPECTED),
         None if options.databases => {
             run_small(&options, "databases", databases::run, &databases::EXPECTED)

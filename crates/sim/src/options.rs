@@ -60,6 +60,9 @@ pub struct Options {
     /// Run agents that manage a model of Redis, around a backbone that can only be away.
     #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet", "floods"])]
     pub databases: bool,
+    /// Run two teams whose roles and approval rules change, around a backbone that never fails.
+    #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet", "floods", "databases"])]
+    pub teams: bool,
     /// Run a named scenario instead of random worlds (`all`: every one; `list`: their names).
     #[arg(long, value_name = "NAME", value_parser = scenario)]
     pub scenario: Option<String>,

@@ -1,5 +1,4 @@
-//! Which names the items of a file of the record tell of, so that a question about one name reads
-//! few files. What a name means is not known here: each is a number that others make of it.
+//! Which names occur in a file of the audit log, so that a query for one reads few files.
 //!
 //! ```text
 //! record/N.names   beside N.items, once another file follows
@@ -8,133 +7,68 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::ErrorKind;
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+
+use quorate_record::{Hash, Item, Subject, hash_of};
 
 use crate::StorageError;
-use crate::record_files::{failed, firsts};
+use crate::record_folder::{RecordFolder, failed, read_or_empty};
 
 const MAGIC: &[u8; 8] = b"quornam1";
+const HEADER_BYTES: usize = 20;
 
-/// The names in one file.
-#[derive(Debug)]
+/// A file of names that this process has made from verified items. No other is trusted: the tree
+/// does not seal them, and a wrong one would hide items.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordNames {
+    first: u64,
     /// The number after the file's last item.
-    end: u64,
-    names: Vec<u8>,
-}
-
-fn path_of(folder: &Path, first: u64) -> PathBuf {
-    folder.join(format!("{first:020}.names"))
+    pub end: u64,
+    hash: Hash,
 }
 
 impl RecordNames {
-    /// Saves the names of a file that is complete.
+    /// Saves the names of a complete file, unless they are saved already.
     ///
     /// # Errors
     /// [`StorageError`]: the folder cannot be written.
     pub fn save(
-        folder: &Path,
+        folder: &RecordFolder,
         first: u64,
-        end: u64,
-        names: &BTreeSet<u32>,
-    ) -> Result<(), StorageError> {
-        let names: Vec<u8> = names.iter().flat_map(|name| name.to_le_bytes()).collect();
-        let mut bytes = MAGIC.to_vec();
-        bytes.extend(end.to_le_bytes());
-        bytes.extend(crc32c::crc32c(&names).to_le_bytes());
-        bytes.extend(names);
-        let path = path_of(folder, first);
-        fs::write(&path, bytes).map_err(failed("write", &path))
-    }
-
-    /// The names of a file, if they were saved whole.
-    fn load(folder: &Path, first: u64) -> Option<Self> {
-        let bytes = fs::read(path_of(folder, first)).ok()?;
-        let (end, rest) = bytes.strip_prefix(MAGIC)?.split_first_chunk()?;
-        let (crc, names) = rest.split_first_chunk()?;
-        (u32::from_le_bytes(*crc) == crc32c::crc32c(names)).then(|| Self {
-            end: u64::from_le_bytes(*end),
-            names: names.to_vec(),
+        items: &[Vec<u8>],
+    ) -> Result<Self, StorageError> {
+        let subjects = items
+            .iter()
+            .flat_map(|it| Item::decode(it).and_then(|it| it.subjects()));
+        let subjects: BTreeSet<_> = subjects.flatten().collect();
+        let codes: BTreeSet<_> = subjects.iter().map(Subject::code).collect();
+        let names: Vec<u8> = codes.iter().flat_map(|it| it.to_le_bytes()).collect();
+        let end = first + items.len() as u64;
+        let bytes = [
+            &MAGIC[..],
+            &end.to_le_bytes(),
+            &crc32c::crc32c(&names).to_le_bytes(),
+            &names,
+        ]
+        .concat();
+        let path = folder.path_of(first, "names");
+        if read_or_empty(&path) != bytes {
+            fs::write(&path, &bytes).map_err(failed("write", &path))?;
+        }
+        Ok(Self {
+            first,
+            end,
+            hash: hash_of(&bytes),
         })
     }
 
-    pub(crate) fn delete(folder: &Path, first: u64) -> Result<(), StorageError> {
-        let path = path_of(folder, first);
-        match fs::remove_file(&path) {
-            Err(error) if error.kind() != ErrorKind::NotFound => {
-                Err(failed("delete", &path)(error))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn has(&self, name: u32) -> bool {
-        let (names, _) = self.names.as_chunks::<4>();
-        let found = names.binary_search_by_key(&name, |found| u32::from_le_bytes(*found));
-        found.is_ok()
-    }
-
-    /// The items whose files have saved names, as far as these follow each other without a gap up
-    /// to the last such file.
-    ///
-    /// # Errors
-    /// [`StorageError`]: the folder cannot be read.
-    pub fn saved(folder: &Path) -> Result<Range<u64>, StorageError> {
-        let mut saved = 0..0;
-        for first in firsts(folder)? {
-            let Some(names) = Self::load(folder, first) else {
-                break;
-            };
-            if first != saved.end {
-                saved.start = first;
-            }
-            saved.end = names.end;
-        }
-        Ok(saved)
-    }
-
-    /// The first number from `from` on where an item could tell of a name: files without it are
-    /// passed over.
-    ///
-    /// # Errors
-    /// [`StorageError`]: the folder cannot be read.
-    pub fn find(folder: &Path, from: u64, name: u32) -> Result<u64, StorageError> {
-        let firsts = firsts(folder)?;
-        let begun = firsts.partition_point(|first| *first <= from);
-        let mut from = from;
-        for first in firsts.into_iter().skip(begun.saturating_sub(1)) {
-            match Self::load(folder, first) {
-                Some(names) if !names.has(name) => from = from.max(names.end),
-                _ => return Ok(from.max(first)),
-            }
-        }
-        Ok(from)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::RecordFollower;
-
-    #[test]
-    fn files_without_a_name_are_passed_over() {
-        let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path();
-        for first in [0, 3, 6, 9] {
-            RecordFollower::fill(folder, first, &vec![vec![1]; 3]).unwrap();
-        }
-        RecordNames::save(folder, 0, 3, &[7, 70_000].into()).unwrap();
-        RecordNames::save(folder, 3, 6, &[8].into()).unwrap();
-        assert_eq!(RecordNames::saved(folder).unwrap(), 0..6);
-        let find = |from, name| RecordNames::find(folder, from, name).unwrap();
-        assert_eq!([find(0, 7), find(1, 70_000), find(0, 8)], [0, 1, 3]);
-        // Any file without saved names could have it.
-        assert_eq!([find(0, 9), find(4, 7), find(7, 7)], [6, 6, 7]);
-        fs::write(path_of(folder, 0), b"damaged").unwrap();
-        assert_eq!(find(0, 8), 0);
-        assert_eq!(RecordNames::saved(folder).unwrap(), 0..0);
+    /// Whether no item of the file can concern a subject.
+    #[must_use]
+    pub fn lacks(&self, folder: &RecordFolder, subject: &Subject) -> bool {
+        let bytes = read_or_empty(&folder.path_of(self.first, "names"));
+        hash_of(&bytes) == self.hash
+            && !bytes[HEADER_BYTES..]
+                .as_chunks()
+                .0
+                .contains(&subject.code().to_le_bytes())
     }
 }

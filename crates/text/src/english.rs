@@ -122,6 +122,14 @@ pub(crate) fn sentence(message: &M) -> String {
         M::DivergenceIsBusy => "its node has not finished the last order".into(),
         M::NoRoomToLead => "no node of it could lead the new half: uncordon one, or raise its \
             `max_tenures`".into(),
+        M::Detailed { summary, fields, omitted } => detailed(summary, fields, *omitted),
+        M::Denied { user: Some(user), call, count: 1 } => format!("denied to {user:?}: {call}"),
+        M::Denied { user: Some(user), call, count } => format!("denied to {user:?} {count} times: {call}"),
+        M::Denied { count, .. } => format!("denied {count} more calls"),
+        M::DownloadSnapshot => "download a snapshot".into(),
+        M::Restored { items, root } => format!("the cluster was restored from a snapshot, whose audit log had the checkpoint {items}:{root}"),
+        M::LacksRole => "its user lacks the role `node` for the group".into(),
+        M::NoReservedUser => "any name but `anonymous` and `quorate`, which are reserved".into(),
         M::ReleaseName { node } => format!("release the name {node:?}"),
         M::InStep => "a step of an operation needs it to follow".into(),
         M::NotWell => "it is not known to be healthy, so it may lack data; see `quorate op agents`. \
@@ -171,6 +179,7 @@ pub(crate) fn sentence(message: &M) -> String {
             let end = match end {
                 StepEnd::Done => "is done".into(),
                 StepEnd::Undone => "was undone".into(),
+                StepEnd::Failed(output) if output.is_empty() => "failed".into(),
                 StepEnd::Failed(output) => format!("failed: {output}"),
             };
             format!("step {step} of operation {operation} ({title}){on} {end}")
@@ -275,15 +284,15 @@ pub(crate) fn sentence(message: &M) -> String {
             ),
             None => format!("make {action} need no approvals"),
         },
-        M::Record { is_on } => format!("turn the record {}", switch(*is_on)),
+        M::Record { is_on } => format!("turn the audit log {}", switch(*is_on)),
         M::RecordKeys { prefix, is_on } => match is_on {
             true => format!("record changes of keys below {prefix:?}"),
             false => format!("record no changes of keys below {prefix:?}"),
         },
         M::KeepRecord { kept_ms } => match kept_ms.map(|ms| ms / 3_600_000) {
-            None => "keep the record for good".into(),
-            Some(hours) if hours % 24 == 0 => format!("keep the record for {} days", hours / 24),
-            Some(hours) => format!("keep the record for {hours} hours"),
+            None => "keep the audit log for good".into(),
+            Some(hours) if hours % 24 == 0 => format!("keep the audit log for {} days", hours / 24),
+            Some(hours) => format!("keep the audit log for {hours} hours"),
         },
         M::Authentication { is_on } => format!("turn authentication {}", switch(*is_on)),
         M::AddUser { name } => format!("add user {name:?}"),
@@ -351,7 +360,7 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::WindowLength => "the minutes of a window",
         Quantity::Step => "the step",
         Quantity::AgentCommands => "the commands of an agent",
-        Quantity::Retention => "how long the record is kept",
+        Quantity::Retention => "how long the audit log is kept",
         Quantity::RecordedPrefixSize => "the length of the prefix in bytes",
         Quantity::RecordedPrefixes => "the number of recorded prefixes",
         Quantity::ApprovedAction => "the action that is to need approvals",
@@ -374,4 +383,14 @@ fn role(grant: &AccessGrant) -> String {
 
 fn switch(is_on: bool) -> &'static str {
     if is_on { "on" } else { "off" }
+}
+
+fn detailed(summary: &M, fields: &[crate::Field], omitted: usize) -> String {
+    let values = fields.iter().map(|it| match &it.old {
+        Some(old) => format!("{}: {old} -> {}", it.name, it.new),
+        None => format!("{}: {}", it.name, it.new),
+    });
+    let omitted = (omitted > 0).then(|| format!("{omitted} VALUES ARE TOO LARGE TO SHOW"));
+    let values: Vec<_> = omitted.into_iter().chain(values).collect();
+    format!("{} ({})", sentence(summary), values.join("; "))
 }

@@ -264,6 +264,7 @@ pub(crate) fn sentence(message: &M) -> String {
         M::RevokePermission { role } => {
             format!("take a permission from the key space's role {role:?}")
         }
+        M::Detailed { summary, .. } => sentence(summary),
         // Messages of later levels never get here.
         _ => String::new(),
     }

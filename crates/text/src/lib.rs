@@ -4,13 +4,17 @@
 //! servers whose wording differs still have the same state.
 
 mod english;
+mod field;
 mod level2;
 mod message;
+mod printable;
 
 use quorate_types::FeatureLevel;
 use serde::{Deserialize, Serialize};
 
+pub use field::Field;
 pub use message::{Message, Quantity, StepEnd};
+pub use printable::{is_unprintable, printable};
 
 /// The level from which messages are stored as data.
 const FEATURE_LEVEL_OF_DATA: FeatureLevel = FeatureLevel(3);

@@ -9,6 +9,8 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::Field;
+
 /// A reason for a refusal or a pause, or a change for the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
@@ -425,6 +427,23 @@ pub enum Message {
     },
     DivergenceIsBusy,
     NoRoomToLead,
+    Detailed {
+        summary: Box<Message>,
+        fields: Vec<Field>,
+        omitted: usize,
+    },
+    Denied {
+        user: Option<Principal>,
+        call: String,
+        count: u64,
+    },
+    DownloadSnapshot,
+    Restored {
+        items: u64,
+        root: String,
+    },
+    LacksRole,
+    NoReservedUser,
 }
 
 /// How an attempt at a step of an operation ended.

@@ -53,7 +53,7 @@ pub use operation_details::{
 };
 pub use overload::{GetOverload, LimitRate, OverloadView, PinMode};
 pub use proof::{ListKeys, ProveTenure, SignedProof};
-pub use quorate_record::{Hash, Subject};
+pub use quorate_record::{Hash, KeyHistory, Subject};
 pub use record::{ProveRecord, ProvenRecord, ReadRecord, RecordPage, RecordProof};
 pub use replica::{
     AcceptLoss, BlockedGroup, BlockedList, HostReplicas, ListBlocked, PageShards, ReleaseName,
@@ -213,6 +213,14 @@ pub trait Api: Send + Sync + 'static {
     /// Reads the keys that verify proofs.
     async fn list_keys(&self, _caller: Caller, _request: ListKeys) -> Result<ProofKeys, ApiError> {
         Err(ApiError::invalid("this server signs no proofs"))
+    }
+    /// Lists all keys that the servers have had.
+    async fn list_key_history(
+        &self,
+        _caller: Caller,
+        _request: ListKeys,
+    ) -> Result<KeyHistory, ApiError> {
+        Err(ApiError::invalid("this server keeps no history of keys"))
     }
     /// Reads the record of who led what, when and why.
     async fn read_record(

@@ -17,16 +17,16 @@ use crate::api::{
     ApiStream, BlockedList, CancelOperation, ChangeAccess, ChangeList, ChangeMembers, Contract,
     CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, DivergenceList, Done, EndStep,
     ExcludeNode, ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup,
-    GetOverload, GroupDetail, GroupPage, HostReplicas, HostShards, LimitRate, ListAccess,
-    ListBlocked, ListChanges, ListDivergences, ListGroups, ListKeys, ListOperations, ListShards,
-    MESSAGE_BYTES_MAX, Membership, Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp,
-    OfferAgent, OfferSteps, OperationDetails, OperationList, OperationStarted, OverloadView,
-    PageShards, PinMode, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage, RecordProof,
-    ReleaseName, ReportReplicas, ReportStep, ReportTail, RequestDone, RevokeSession, RouteUpdate,
-    ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation,
-    StartPacedOperation, SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards,
-    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem,
-    WatchRoutes,
+    GetOverload, GroupDetail, GroupPage, HostReplicas, HostShards, KeyHistory, LimitRate,
+    ListAccess, ListBlocked, ListChanges, ListDivergences, ListGroups, ListKeys, ListOperations,
+    ListShards, MESSAGE_BYTES_MAX, Membership, Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList,
+    NodeUp, OfferAgent, OfferSteps, OperationDetails, OperationList, OperationStarted,
+    OverloadView, PageShards, PinMode, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage,
+    RecordProof, ReleaseName, ReportReplicas, ReportStep, ReportTail, RequestDone, RevokeSession,
+    RouteUpdate, ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof,
+    StartOperation, StartPacedOperation, SteerDivergence, SteerOperation, SteerShards, StepOrders,
+    TakeShards, TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups,
+    WatchItem, WatchRoutes,
 };
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
@@ -396,6 +396,10 @@ impl ApiClient {
     unary! {
         /// Reads the keys that verify proofs.
         list_keys(ListKeys) -> ProofKeys
+    }
+    unary! {
+        /// Lists all keys that the servers have had.
+        list_key_history(ListKeys) -> KeyHistory
     }
     unary! {
         /// Reads the record of who led what, when and why.

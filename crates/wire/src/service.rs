@@ -307,6 +307,13 @@ impl Quorate for Service {
         unary!(self, request, list_keys)
     }
 
+    async fn list_key_history(
+        &self,
+        request: Request<proto::ListKeysRequest>,
+    ) -> Answer<proto::ListKeyHistoryReply> {
+        unary!(self, request, list_key_history)
+    }
+
     async fn read_record(
         &self,
         request: Request<proto::ReadRecordRequest>,

@@ -28,7 +28,8 @@ impl World {
     }
 
     pub(super) fn planner_command(&self, input: &mut Input<'_>) -> Command {
-        match input.below(6) {
+        match input.below(7) {
+            6 => super::audit::command(self.session(input), input),
             5 => super::divergences::command(input),
             4 => Self::overload_command(input),
             0 if !self.planned.is_empty() => input.pick(self.planned.iter().rev().take(4)).clone(),

@@ -56,12 +56,14 @@ impl AcceptLossArgs {
         } else {
             output::table(&table(blocked))?;
             if blocked.groups.iter().all(|it| it.survivor.is_none()) {
-                output::line("\nNobody could lead yet; `quorate why GROUP` tells more.")?;
+                output::paragraph("Nobody could lead yet; `quorate why GROUP` tells more.")?;
                 return Ok(0);
             }
+            output::paragraph(
+                "Writes after these positions would be lost, even if their nodes return. If those nodes are gone for",
+            )?;
             output::line(format!(
-                "\nWrites after these positions would be lost, even if their nodes return. If those \
-                 nodes are gone for\ngood, and stopped, run this command again with `--yes --seen {}`.",
+                "good, and stopped, run this command again with `--yes --seen {}`.",
                 blocked.revision
             ))?;
         }

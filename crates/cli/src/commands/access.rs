@@ -211,7 +211,13 @@ impl AccessArgs {
             }
             Verb::SetPassword { user: name } => {
                 let password = password(name).await?;
+                let level = client.status().await?.feature_level;
                 client.kv().change_password(name, &password).await?;
+                if level.0 < 3 {
+                    output::note(
+                        "note: below feature level 3, a user without a password keeps none",
+                    );
+                }
                 let said = format!("the password of `{name}` is changed");
                 context.done(&Named { user: name }, &said)
             }
@@ -299,7 +305,7 @@ fn check(
     let by = roles.find(|role| role.grant.allows(action, Some(group)));
     let by = by.map(|role| &role.grant);
     let on = reach(if action.is_cluster_wide() { "" } else { group });
-    let mut said = match by {
+    let said = match by {
         Some(grant) => format!(
             "yes: `{user}` is {} of {}",
             grant.role,
@@ -307,11 +313,12 @@ fn check(
         ),
         None => format!("no: that takes the role {} for {on}", action.role()),
     };
-    if !list.enabled {
-        said.push_str("\naccess control is off: for now anybody may");
-    }
+    let is_off = (!list.enabled).then_some("access control is off: for now anybody may");
     let allowed = by.is_some();
-    context.done(&Answer { allowed, by }, &said)?;
+    context.done_lines(
+        &Answer { allowed, by },
+        [said.as_str()].into_iter().chain(is_off),
+    )?;
     Ok(if allowed { 0 } else { Code::Failed as u8 })
 }
 

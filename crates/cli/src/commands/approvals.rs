@@ -151,18 +151,22 @@ fn list(context: &Context, changes: &ChangeList) -> anyhow::Result<u8> {
 }
 
 fn show(context: &Context, change: &WaitingChange) -> anyhow::Result<u8> {
-    let said = format!(
-        "change {}: {}\nasked for by {} at {} UTC\n{} needs {}\napproved by {}\ndropped in {}",
-        change.number,
-        change.what,
-        change.by,
-        at(change.asked_at_ms),
-        change.needs.action,
-        needed(&change.needs.rule),
-        names(&change.approved_by),
-        left(change)
-    );
-    context.done(change, &said)
+    let lines = [
+        format!("change {}: {}", change.number, change.what),
+        format!(
+            "asked for by {} at {} UTC",
+            change.by,
+            at(change.asked_at_ms)
+        ),
+        format!(
+            "{} needs {}",
+            change.needs.action,
+            needed(&change.needs.rule)
+        ),
+        format!("approved by {}", names(&change.approved_by)),
+        format!("dropped in {}", left(change)),
+    ];
+    context.done_lines(change, lines)
 }
 
 /// Says that a change was made without its approvals.

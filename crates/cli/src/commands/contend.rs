@@ -132,7 +132,9 @@ impl ContendArgs {
                 let message = format!("the session has ended: {cause}");
                 return Err(Failure::new(Code::Lost, message).into());
             }
-            eprintln!("note: the session has ended: {cause}; opening another");
+            crate::output::note(format!(
+                "note: the session has ended: {cause}; opening another"
+            ));
         }
     }
 
@@ -151,7 +153,7 @@ impl ContendArgs {
         loop {
             match client.open_session(options.clone()).await {
                 Err(error) if !is_first && *error.kind() == ErrorKind::Retry => {
-                    eprintln!("note: {:#}; retrying", anyhow::Error::new(error));
+                    crate::output::note(format!("note: {:#}; retrying", anyhow::Error::new(error)));
                 }
                 opened => return opened,
             }
@@ -168,10 +170,10 @@ impl ContendArgs {
     ) -> anyhow::Result<Over> {
         if self.ttl < session.ttl_min_safe() {
             let safe = session.ttl_min_safe();
-            eprintln!(
+            crate::output::note(format!(
                 "note: with a TTL of {:?}, a change of the leading server may cost the leadership; {safe:?} is safe",
                 self.ttl
-            );
+            ));
         }
         let stood = tokio::select! {
             stood = self.stand(session, &standing.groups) => stood,
@@ -378,6 +380,6 @@ fn on_event(event: SessionEvent, runs: &mut Runs) -> anyhow::Result<Option<(Lead
 /// Closes the session, which frees its groups before the TTL has passed.
 async fn close(session: Session) {
     if let Err(error) = session.close().await {
-        eprintln!("note: {:#}", anyhow::Error::new(error));
+        crate::output::note(format!("note: {:#}", anyhow::Error::new(error)));
     }
 }

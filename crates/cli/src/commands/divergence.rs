@@ -124,7 +124,7 @@ pub(crate) async fn steer(
                 .tail
                 .problem
                 .as_deref()
-                .map_or("it is busy or down".into(), writes::printable);
+                .map_or("it is busy or down".into(), quorate_text::printable);
             let failure = Failure::new(
                 Code::Unknown,
                 format!("node {} has not finished the order: {why}", last.tail.node),
@@ -150,7 +150,7 @@ pub(crate) async fn steer(
         {
             return Ok(last);
         }
-        (Some(why), true) => (Code::Failed, writes::printable(why)),
+        (Some(why), true) => (Code::Failed, why.clone()),
         (_, false) => (
             Code::Unknown,
             format!(
@@ -173,9 +173,9 @@ impl DivergenceArgs {
             }
             Verb::Show { id } => {
                 let found = find(&client, *id).await?;
-                context.done(
+                context.done_lines(
                     &found,
-                    &(describe(&found) + &writes::first_held(&found, Listing::Outcomes)),
+                    (describe(&found) + &writes::first_held(&found, Listing::Outcomes)).lines(),
                 )
             }
             Verb::Merge { ordered, dry_run } => {
@@ -200,7 +200,7 @@ impl DivergenceArgs {
                         writes::first_held(&done, Listing::Outcomes)
                     ),
                 };
-                context.done(&done, &text)
+                context.done_lines(&done, text.lines())
             }
             Verb::Discard {
                 ordered,
@@ -223,7 +223,7 @@ impl DivergenceArgs {
                     .confirm(*careful, &format!("Discard {what}?"))
                     .await?;
                 let done = steer(&client, &found, order, ordered.wait).await?;
-                context.done(&done, &describe(&done))
+                context.done_lines(&done, describe(&done).lines())
             }
             Verb::Export {
                 id,
@@ -268,7 +268,7 @@ fn list(context: &Context, listed: &[Divergence]) -> anyhow::Result<u8> {
             tail.counts.superseded.to_string(),
             tail.counts.discarded.to_string(),
             tail.counts.held.to_string(),
-            or_dash(tail.problem.as_deref().map(writes::printable)),
+            or_dash(tail.problem.as_deref().map(quorate_text::printable)),
         ]);
     }
     output::table(&table).map(|()| 0)
@@ -276,7 +276,7 @@ fn list(context: &Context, listed: &[Divergence]) -> anyhow::Result<u8> {
 
 fn describe(divergence: &Divergence) -> String {
     let (tail, range) = (&divergence.tail, divergence.tail.range);
-    let path = writes::printable(&tail.path);
+    let path = quorate_text::printable(&tail.path);
     let mut lines = vec![
         format!(
             "divergence {} of {} in {} is {}",
@@ -312,7 +312,7 @@ fn describe(divergence: &Divergence) -> String {
     lines.extend(
         tail.problem
             .as_ref()
-            .map(|it| format!("problem:  {}", writes::printable(it))),
+            .map(|it| format!("problem:  {}", quorate_text::printable(it))),
     );
     lines.join("\n")
 }

@@ -260,7 +260,7 @@ async fn show(context: &Context, group: &str) -> anyhow::Result<u8> {
     if view.deleting {
         lines.push("deleting       once its tenure has ended".to_owned());
     }
-    output::line(lines.join("\n"))?;
+    output::lines(lines)?;
     if !detail.contenders.is_empty() {
         let mut table = Table::new(&["CONTENDER", "SESSION", "PRIORITY", "ENDPOINTS"]);
         for contender in &detail.contenders {

@@ -165,7 +165,7 @@ impl Progress {
         if format == Format::Json {
             return output::json_line(&Line { progress: self });
         }
-        eprintln!(
+        output::note(format!(
             "{}: {} keys, {} puts, {} deletes, {} leases; at revision {} of the source, which is {} ahead",
             self.phase,
             self.keys,
@@ -174,7 +174,7 @@ impl Progress {
             self.leases,
             self.source_revision,
             self.lag
-        );
+        ));
         Ok(())
     }
 }

@@ -209,7 +209,7 @@ async fn keep_alive(context: &Context, kv: &Kv, lease: i64, once: bool) -> anyho
             Ok(None) => return Err(gone(lease)),
             // While the lease may live, sit out a change of leaders.
             Err(error) if !once && may_be_tried(&error) && until.is_some_and(|t| asked < t) => {
-                eprintln!("{error}; trying again");
+                output::note(format!("{error}; trying again"));
                 Duration::from_millis(500)
             }
             Err(error) => return Err(error.into()),

@@ -71,7 +71,7 @@ impl LockArgs {
             .await;
         // Releases the lock, or the place in the queue, at once.
         if let Err(error) = session.close().await {
-            eprintln!("note: {:#}", anyhow::Error::new(error));
+            output::note(format!("note: {:#}", anyhow::Error::new(error)));
         }
         outcome
     }
@@ -107,7 +107,7 @@ impl LockArgs {
                 .command_under(&lock, &held.key, lost, margins, &mut stop)
                 .await?;
             if let Err(error) = lock.unlock().await {
-                eprintln!("note: {:#}", anyhow::Error::new(error));
+                output::note(format!("note: {:#}", anyhow::Error::new(error)));
             }
             return Ok(code);
         }

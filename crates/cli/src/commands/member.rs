@@ -199,7 +199,7 @@ impl MemberArgs {
                 how_to_start(context, &done.members, added)
             );
         }
-        context.done(&done, &sentence)
+        context.done_lines(&done, sentence.lines())
     }
 
     /// The change that a subcommand asks for.
@@ -330,12 +330,16 @@ fn how_to_start(context: &Context, members: &[ServerMember], added: &ServerMembe
     } else {
         ""
     };
+    let quoted = |word: &str| format!("'{}'", word.replace('\'', r"'\''"));
+    let user = context.user().map_or_else(String::new, |(name, _)| {
+        format!(" --user {}    # with QUORATE_PASSWORD set", quoted(name))
+    });
     format!(
         "now start server {} with the same settings as the others (TLS, --replace-silent-after-s ...):\n\
-         quorate server --name '{}' --data-dir EMPTY-DIRECTORY \\\n    \
-         --peer-listen {} --client-listen {}{insecure} \\\n    --join {}",
+         quorate server --name {} --data-dir EMPTY-DIRECTORY \\\n    \
+         --peer-listen {} --client-listen {}{insecure} \\\n    --join {}{user}",
         added.id,
-        added.name,
+        quoted(&added.name),
         listen(&added.peer_address),
         listen(&added.client_address),
         join.join(",")

@@ -207,10 +207,10 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
         .labels
         .contains_key(quorate_client::EPHEMERAL_LABEL)
     {
-        eprintln!(
+        output::note(format!(
             "warning: node `{name}` has another name after a restart, and may lead again then; \
              give it a `--name`"
-        );
+        ));
     }
     if args.careful.dry_run {
         return context.say(&format!(

@@ -181,9 +181,9 @@ async fn skip(context: &Context, number: OperationNumber, step: u32) -> anyhow::
             operation.each.get(step as usize).map(|it| &it.view.step.on)
         && operation.excluded.contains(node)
     {
-        eprintln!(
+        crate::output::note(format!(
             "note: node `{node}` is down, and no longer counts as unavailable in this operation"
-        );
+        ));
     }
     Ok(code)
 }

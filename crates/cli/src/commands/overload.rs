@@ -56,7 +56,7 @@ impl OverloadArgs {
             change(&client, verb).await?;
         }
         let view = client.overload().await?;
-        context.done(&view, &describe(&view))
+        context.done_lines(&view, describe(&view))
     }
 }
 
@@ -74,7 +74,7 @@ async fn change(client: &Client, verb: &Verb) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn describe(view: &OverloadView) -> String {
+fn describe(view: &OverloadView) -> Vec<String> {
     let mut lines = vec![format!("the mode is {}", view.mode)];
     lines.extend(view.reasons.iter().map(|it| format!("  {it}")));
     for (user, rate) in &view.rate_limits {
@@ -82,5 +82,5 @@ fn describe(view: &OverloadView) -> String {
             "{user:?} is limited to {rate} requests a second at each server"
         ));
     }
-    lines.join("\n")
+    lines
 }

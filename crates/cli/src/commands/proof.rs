@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate_client::{ProofError, ProofKeys, TenureProof};
 
+use super::audit::{encode_history, fetch_history};
 use crate::args::shown;
 use crate::context::{Context, group_name};
 use crate::exit::{Code, Failure};
@@ -49,7 +50,10 @@ impl ProofArgs {
                 Ok(0)
             }
             Verb::Verify { proof, keys } => {
-                let keys = keys_from(keys.as_deref(), context).await?;
+                let keys = match keys {
+                    Some(path) => read_keys(path)?.0,
+                    None => context.client()?.proof_keys().await?,
+                };
                 let proof = match proof.as_str() {
                     "-" => input::read_text(Path::new("-"))?,
                     _ => proof.clone(),
@@ -60,21 +64,25 @@ impl ProofArgs {
                 context.done(&proven, &sentence(&proven))
             }
             Verb::Keys => {
-                output::line(context.client()?.proof_keys().await?.to_jwks())?;
+                let client = context.client()?;
+                let mut keys: serde_json::Value =
+                    serde_json::from_str(&client.proof_keys().await?.to_jwks())?;
+                if let Some(history) = encode_history(&fetch_history(&client).await?) {
+                    keys["key_history"] = history.into();
+                }
+                output::json(&keys)?;
                 Ok(0)
             }
         }
     }
 }
 
-/// The keys in a file, or if none is named, those that the servers have.
-pub(super) async fn keys_from(file: Option<&Path>, context: &Context) -> anyhow::Result<ProofKeys> {
-    let Some(path) = file else {
-        return Ok(context.client()?.proof_keys().await?);
-    };
+/// The keys in a file, and its text.
+pub(super) fn read_keys(path: &Path) -> anyhow::Result<(ProofKeys, String)> {
     let unusable = |why: String| Failure::usage(format!("read keys `{}`: {why}", path.display()));
     let text = input::read_text(path).map_err(|error| unusable(error.to_string()))?;
-    Ok(ProofKeys::from_jwks(&text).map_err(|error| unusable(error.to_string()))?)
+    let keys = ProofKeys::from_jwks(&text).map_err(|error| unusable(error.to_string()))?;
+    Ok((keys, text))
 }
 
 fn refused(error: &ProofError) -> Failure {

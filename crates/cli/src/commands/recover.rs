@@ -20,6 +20,7 @@ use crate::commands::snapshot::Aside;
 use crate::commands::status::ask_at;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::output;
 
 /// How long to wait for a server that may still run.
 const LISTENS_MAX: Duration = Duration::from_secs(1);
@@ -82,15 +83,29 @@ impl RecoverArgs {
                     aside.keep()
                 })
                 .map_err(|error| Failure::usage(format!("write `{shown}`: {error}")))?;
+            if let Some(log) = &rescued.audit_log {
+                let path = out.with_added_extension("audit.jsonl");
+                output::note(match super::audit::export_rescued(log, &path) {
+                    Ok(extent) => format!(
+                        "note: the new cluster begins a new audit log; the old one is in `{}`: {extent}",
+                        path.display()
+                    ),
+                    Err(error) => format!(
+                        "WARNING: the audit log is not saved, so keep the data directory: {error:#}"
+                    ),
+                });
+            }
             if let Err(error) = rescued.mark() {
                 let error = anyhow::Error::new(error);
-                eprintln!("WARNING: cannot mark the data directory: {error:#}");
+                output::note(format!(
+                    "WARNING: cannot mark the data directory: {error:#}"
+                ));
             }
-            eprintln!(
+            output::note(format!(
                 "WARNING: all writes after entry {} of term {} are lost. Keep the disks of the lost members, and never start \
                  an old member again. This one will refuse to start.",
                 rescued.summary.index, rescued.summary.term
-            );
+            ));
         }
         let summary = &rescued.summary;
         let found = Found {
@@ -129,7 +144,7 @@ impl RecoverArgs {
             ),
             None => "\nnothing was saved: compare the survivors, and use --out on the one with the highest term, then entry".to_owned(),
         });
-        context.done(&found, &sentence)
+        context.done_lines(&found, sentence.lines())
     }
 }
 

@@ -325,7 +325,9 @@ async fn await_promotion(
             Ok(status) if status.serving.is_some() => return Ok(()),
             _ if !is_elected => break "it has lost its tenure again".into(),
             Err(why) => {
-                eprintln!("note: {node} is elected, but its promotion is not confirmed: {why}");
+                crate::output::note(format!(
+                    "note: {node} is elected, but its promotion is not confirmed: {why}"
+                ));
                 return Ok(());
             }
             Ok(status) if began.elapsed() >= context.timeout() => {

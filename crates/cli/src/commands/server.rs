@@ -12,6 +12,8 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::MakeExt as _;
+use tracing_subscriber::fmt::format::{Writer, debug_fn};
 
 use crate::context::Context;
 use crate::exit::Failure;
@@ -269,6 +271,18 @@ impl ServerArgs {
     }
 }
 
+/// A user's text in a field must not begin a line of its own.
+fn write_field(
+    to: &mut Writer<'_>,
+    field: &tracing::field::Field,
+    value: &dyn std::fmt::Debug,
+) -> std::fmt::Result {
+    to.write_str(&quorate_text::printable(&match field.name() {
+        "message" => format!("{value:?}"),
+        name => format!("{name}={value:?}"),
+    }))
+}
+
 /// Logs to standard error until the result is dropped. While its reader stalls or is gone, lines
 /// are dropped.
 pub(crate) fn start_logging(filter: &str) -> anyhow::Result<WorkerGuard> {
@@ -283,6 +297,7 @@ pub(crate) fn start_logging(filter: &str) -> anyhow::Result<WorkerGuard> {
         .log_internal_errors(false)
         .with_env_filter(filter)
         .with_writer(writer)
+        .fmt_fields(debug_fn(write_field).delimited(" "))
         .with_ansi(std::io::stderr().is_terminal())
         .init();
     Ok(guard)

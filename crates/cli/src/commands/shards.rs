@@ -233,10 +233,10 @@ async fn change(context: &Context, args: &ChangeArgs) -> anyhow::Result<u8> {
     if let Some(label) = &spec.spread
         && !list.hosts.iter().any(|it| it.labels.contains_key(label))
     {
-        eprintln!(
+        output::note(format!(
             "warning: no node has the label `{label}`, so all count as one zone and no lost \
              replica is replaced; `quorate shards list` shows the labels"
-        );
+        ));
     }
     steer(context, ShardOrder::Change { set, spec }, args.careful).await
 }

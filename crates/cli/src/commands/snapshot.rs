@@ -14,7 +14,7 @@ use super::server::ServerArgs;
 use crate::args::duration;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
-use crate::output::Format;
+use crate::output::{self, Format};
 
 const RESTORE_HELP: &str = "\
 Run this once for each server of the new cluster, on its machine, with the same FILE, --epoch and \
@@ -103,7 +103,7 @@ impl Summary {
         }
     }
 
-    fn lines(&self) -> String {
+    fn lines(&self) -> [String; 7] {
         [
             format!(
                 "members      {}; cluster epoch {}",
@@ -123,7 +123,6 @@ impl Summary {
                 self.file_bytes
             ),
         ]
-        .join("\n")
     }
 }
 
@@ -134,7 +133,7 @@ impl SnapshotArgs {
             Verb::Status { file } => {
                 let (saved, bytes) = read(file)?;
                 let summary = Summary::of(&saved.summary(), bytes);
-                context.done(&summary, &summary.lines())
+                context.done_lines(&summary, summary.lines())
             }
             Verb::Restore(args) => args.run(context),
         }
@@ -241,7 +240,7 @@ async fn save(context: &Context, file: &Path) -> anyhow::Result<u8> {
         kv_revision = revision_of(part.header.as_ref());
         if told.elapsed() >= SHOW_EVERY && context.format() == Format::Table {
             told = Instant::now();
-            eprintln!("{bytes} bytes, {} to come", part.remaining_bytes);
+            output::note(format!("{bytes} bytes, {} to come", part.remaining_bytes));
         }
     }
     let checked = check.finish();
@@ -257,9 +256,15 @@ async fn save(context: &Context, file: &Path) -> anyhow::Result<u8> {
     let sentence = format!(
         "saved `{shown}`: {bytes} bytes, the key space at revision {kv_revision}; its checksum is right"
     );
+    let audit_log = context.client()?.read_record(u64::MAX, 1, None).await;
+    if audit_log.is_ok_and(|it| it.size > 0) {
+        output::note(
+            "note: a snapshot does not hold the audit log; back that up with `quorate audit export FILE`",
+        );
+    }
     if !is_file {
         // The snapshot may have gone to standard output.
-        eprintln!("{sentence}");
+        output::note(sentence);
         return Ok(0);
     }
     context.done(&kept, &sentence)
@@ -281,7 +286,7 @@ fn read(file: &Path) -> anyhow::Result<(Saved, u64)> {
     let saved = Saved::read(&shown, &bytes)
         .map_err(|error| Failure::usage(format!("{:#}", anyhow::Error::new(error))))?;
     if begun.elapsed() >= SHOW_EVERY {
-        eprintln!("checked `{shown}` in {:?}", begun.elapsed());
+        output::note(format!("checked `{shown}` in {:?}", begun.elapsed()));
     }
     Ok((saved, bytes.len() as u64))
 }
@@ -300,10 +305,14 @@ impl RestoreArgs {
         let config = self.server.clone().resolve()?;
         let (saved, _) = read(&self.file)?;
         if context.format() == Format::Table {
-            eprintln!("restoring into `{}` ...", config.data_dir.display());
+            output::note(format!(
+                "restoring into `{}` ...",
+                config.data_dir.display()
+            ));
         }
         let ttl_longest = self.ttl_longest.unwrap_or_else(|| saved.ttl_longest());
         let lease_longest = saved.lease_ttls().max();
+        let audit_items = saved.audit_items();
         let restored = saved
             .restore(&config, self.epoch.map(ClusterEpoch), ttl_longest)
             .map_err(|error| {
@@ -314,10 +323,15 @@ impl RestoreArgs {
                 failure.with_hint("give --data-dir a directory that is empty or not there, and --epoch a number above the snapshot's")
             })?;
         if let Some(ttl) = lease_longest.filter(|it| *it > restored.waits) {
-            eprintln!(
+            output::note(format!(
                 "warning: the snapshot has a lease of {ttl:?}, which is longer than the wait. If such leases hold locks, restore again with --ttl-longest {}s",
                 ttl.as_millis().div_ceil(1_000)
-            );
+            ));
+        }
+        if audit_items > 0 {
+            output::note(format!(
+                "warning: the {audit_items} items of the audit log are not restored, so keep their export; the new log begins with the old one's checkpoint"
+            ));
         }
         let done = Done {
             data_dir: config.data_dir.clone(),

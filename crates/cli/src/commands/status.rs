@@ -323,8 +323,8 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
     }
     for status in servers.iter().filter_map(|server| server.status.as_ref()) {
         if let Some(ms) = status.disk_stalled_ms {
-            output::line(format!(
-                "\nthe disk of server {} ({}) has finished no write for {:.1} s",
+            output::paragraph(format!(
+                "the disk of server {} ({}) has finished no write for {:.1} s",
                 status.id,
                 status.name,
                 ms as f64 / 1e3
@@ -334,28 +334,28 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
     for status in servers.iter().filter_map(|server| server.status.as_ref()) {
         let days = status.certificate_left_s.map(|left| left / (24 * 3_600));
         if let Some(days) = days.filter(|days| *days < CERTIFICATE_DAYS) {
-            output::line(format!(
-                "\na certificate of server {} ({}) expires in {days} days: replace the file in place",
+            output::paragraph(format!(
+                "a certificate of server {} ({}) expires in {days} days: replace the file in place",
                 status.id, status.name
             ))?;
         }
     }
     for line in servers.iter().flat_map(warning_lines) {
-        output::line(format!("\n{line}"))?;
+        output::paragraph(line)?;
     }
     if let Some(kept) = kept_by_witnesses(best) {
-        output::line(format!("\n{kept}"))?;
+        output::paragraph(kept)?;
     }
     for member in best.members.iter().filter(|member| member.drained) {
-        output::line(format!(
-            "\nserver {} ({}) is drained: it leads only where nobody else can, until `quorate member undrain {}`",
+        output::paragraph(format!(
+            "server {} ({}) is drained: it leads only where nobody else can, until `quorate member undrain {}`",
             member.id, member.name, member.id
         ))?;
     }
     print_timing(best)?;
     if best.leader.is_none() {
-        output::line(
-            "\nno leader: reads and changes wait until a majority of servers reach each other",
+        output::paragraph(
+            "no leader: reads and changes wait until a majority of servers reach each other",
         )?;
     }
     let phases: Vec<String> = best
@@ -364,8 +364,8 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
         .map(|(phase, count)| format!("{count} {}", word(phase)))
         .collect();
     let groups: u64 = best.groups.iter().map(|(_, count)| count).sum();
-    output::line(format!(
-        "\n{} sessions, {} nodes, {groups} groups{}",
+    output::paragraph(format!(
+        "{} sessions, {} nodes, {groups} groups{}",
         best.sessions,
         best.nodes,
         if phases.is_empty() {
@@ -454,10 +454,12 @@ fn print_timing(status: &ServerStatus) -> anyhow::Result<()> {
         .iter()
         .map(|id| name(status, *id))
         .collect();
+    output::paragraph(format!(
+        "heartbeats every {}. If the leader is lost, the others stand for election in this order,",
+        ms(timing.heartbeat_interval_us)
+    ))?;
     output::line(format!(
-        "\nheartbeats every {}. If the leader is lost, the others stand for election in this order,\n\
-         each after its detection timeout and {} later than the one before: {}",
-        ms(timing.heartbeat_interval_us),
+        "each after its detection timeout and {} later than the one before: {}",
         ms(timing.gap_us),
         succession.join(", "),
     ))?;

@@ -1,7 +1,5 @@
 //! `quorate why GROUP`: why this node leads, and why the others do not.
 
-use std::fmt::Write as _;
-
 use quorate_client::GroupName;
 use quorate_client::api::{Explanation, Phase};
 use serde::Serialize;
@@ -47,7 +45,7 @@ struct Answer {
 /// The newest lines: the rest is a command away.
 fn print_recorded(group: &GroupName, recorded: &[audit::Line]) -> anyhow::Result<()> {
     const LINES: usize = 20;
-    output::line("\nRECORDED (UTC)")?;
+    output::paragraph("RECORDED (UTC)")?;
     let earlier = recorded.len().saturating_sub(LINES);
     if earlier > 0 {
         output::line(format!(
@@ -62,29 +60,26 @@ fn print_recorded(group: &GroupName, recorded: &[audit::Line]) -> anyhow::Result
 
 fn print(why: &Explanation) -> anyhow::Result<()> {
     let state = &why.state;
-    let mut text = String::new();
     let holder = state
         .node
         .as_ref()
         .map_or_else(|| "nobody".to_owned(), ToString::to_string);
-    writeln!(
-        text,
+    output::line(format!(
         "{}: {}, {holder} (tenure {}, token {})",
         state.name,
         word(&state.phase),
         state.tenure,
         state.token
-    )?;
-    writeln!(text, "{}", why.reason)?;
+    ))?;
+    output::line(&why.reason)?;
     for pending in &why.pending {
-        writeln!(text, "pending: {pending}")?;
+        output::line(format!("pending: {pending}"))?;
     }
     if state.phase == Phase::Revoking {
         for report in &why.fault_reports {
-            writeln!(text, "deposed: {} said {:?}", report.node, report.reason)?;
+            output::line(format!("deposed: {} said {:?}", report.node, report.reason))?;
         }
     }
-    output::print(&text)?;
     if !why.contenders.is_empty() {
         let mut table = Table::new(&["NODE", "HOLDER", "ELIGIBLE", "PRIORITY", "VERDICT"]);
         for contender in &why.contenders {

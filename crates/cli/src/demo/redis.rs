@@ -134,11 +134,12 @@ impl RedisArgs {
             output::line("")?;
         }
         let mut lab = Lab::start(programs, &directory.join("shop"), Manager::Quorate).await?;
-        output::line(match (self.partitions, self.tail) {
+        let report = match (self.partitions, self.tail) {
             (Some(count), _) => shop::soak(&mut lab, count).await?,
             (_, Some(writes)) => shop::measure(&mut lab, writes).await?,
             _ => shop::show(&mut lab).await?,
-        })?;
+        };
+        output::lines(report.lines())?;
         Ok(0)
     }
 
@@ -241,8 +242,8 @@ fn print(runs: &[Run]) -> anyhow::Result<()> {
     }
     output::table(&table)?;
     for it in runs.iter().filter_map(|it| it.findings.switches.as_ref()) {
-        output::line(format!(
-            "\nwithout writes: median {:.3} s, p99 {:.3} s; {} full syncs",
+        output::paragraph(format!(
+            "without writes: median {:.3} s, p99 {:.3} s; {} full syncs",
             it.gap_median_s, it.gap_p99_s, it.full_syncs
         ))?;
     }

@@ -129,8 +129,8 @@ impl Reporter {
         }
         output::line("")?;
         output::table(&table)?;
-        output::line(format!(
-            "\n{} groups, {} tenures checked, {} overlaps, {} stale writes fenced: {}",
+        output::paragraph(format!(
+            "{} groups, {} tenures checked, {} overlaps, {} stale writes fenced: {}",
             summary.groups,
             summary.tenures_checked,
             summary.overlaps,

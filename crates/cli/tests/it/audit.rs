@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use crate::harness::{Cluster, Process, Said, eventually};
 
 /// Contends for a group until it is killed.
-fn node(cluster: &Cluster, name: &str) -> Process {
+pub(crate) fn node(cluster: &Cluster, name: &str) -> Process {
     let mut contend = cluster.quorate(&["contend", "orders/1", "--create", "--name", name]);
     Process::spawn(contend.args(["--ttl", "1s", "--", "sleep", "60"]))
 }
 
-fn recorded(cluster: &Cluster) {
+pub(crate) fn recorded(cluster: &Cluster) {
     // The feature level rises once all servers know each other's.
     eventually("the record is on", || {
         (cluster.run(&["audit", "on"]).code == 0).then_some(())
@@ -22,7 +22,7 @@ fn recorded(cluster: &Cluster) {
     });
 }
 
-fn led_by(cluster: &Cluster, name: &str) {
+pub(crate) fn led_by(cluster: &Cluster, name: &str) {
     eventually("a node leads", || {
         let listed = cluster.run(&["group", "list", "orders/"]);
         (listed.code == 0 && listed.ok().contains(name)).then_some(())
@@ -30,7 +30,7 @@ fn led_by(cluster: &Cluster, name: &str) {
 }
 
 /// Asks one server.
-fn ask(cluster: &Cluster, server: usize, arguments: &[&str]) -> Said {
+pub(crate) fn ask(cluster: &Cluster, server: usize, arguments: &[&str]) -> Said {
     let endpoint = cluster.endpoint(server);
     cluster.run(&[arguments, &["--endpoints", &endpoint]].concat())
 }
@@ -145,14 +145,14 @@ fn a_changed_a_dropped_and_an_old_record_are_found() {
     };
     let mut dropped = lines.clone();
     dropped.remove(5);
-    refused(dropped.join("\n"), "the record was changed");
+    refused(dropped.join("\n"), "the audit log was changed");
     let mut swapped = lines.clone();
     swapped.swap(5, 6);
-    refused(swapped.join("\n"), "the record was changed");
+    refused(swapped.join("\n"), "the audit log was changed");
     refused(whole.replacen("jobs/3", "jobs/4", 1), "says something else");
     refused(
         whole.replacen("quorate/", "quorate/1", 1),
-        "changed, or is forged",
+        "no trusted key has signed",
     );
 
     // On a server's own disk: it gets what is damaged from the others.
@@ -169,7 +169,7 @@ fn a_changed_a_dropped_and_an_old_record_are_found() {
     });
 }
 
-fn create_groups(cluster: &Cluster, prefix: &str, count: u32) {
+pub(crate) fn create_groups(cluster: &Cluster, prefix: &str, count: u32) {
     let names: Vec<String> = (0..count).map(|at| format!("{prefix}/{at}")).collect();
     for name in &names {
         cluster.run(&["group", "create", name]).ok();
@@ -219,7 +219,7 @@ fn an_item_is_proven_without_the_others_and_a_witness_finds_a_rewritten_record()
     assert!(
         verify()
             .ok()
-            .contains(&format!("item {number} is in the record"))
+            .contains(&format!("item {number} is in the audit log"))
     );
     let whole = std::fs::read_to_string(&proof).unwrap();
     assert!(
@@ -231,7 +231,7 @@ fn an_item_is_proven_without_the_others_and_a_witness_finds_a_rewritten_record()
     let (head, _) = other.split_once('\n').unwrap();
     let (_, item) = whole.split_once('\n').unwrap();
     std::fs::write(&proof, format!("{head}\n{item}")).unwrap();
-    verify().fails(4, "the item is not in the one that server");
+    verify().fails(4, "the item is not in the one that was signed");
     cluster
         .run(&["audit", "prove", "9999", &proof])
         .fails(2, "items, so there is no proof");
@@ -295,7 +295,14 @@ fn status_tells_how_the_record_is_kept() {
     cluster.run(&["audit", "keep", "90d"]).ok();
     cluster.run(&["audit", "record-keys", "config/"]).ok();
     let told = cluster.run(&["audit", "status"]).ok();
-    for part in ["RECORD", "on", "for 90d", "config/", "VERIFIER", "quorate/"] {
+    for part in [
+        "AUDIT LOG",
+        "on",
+        "for 90d",
+        "config/",
+        "VERIFIER",
+        "quorate/",
+    ] {
         assert!(told.contains(part), "{part}: {told}");
     }
     cluster.run(&["audit", "keep", "forever"]).ok();

@@ -8,6 +8,8 @@
 mod access;
 mod agent;
 mod audit;
+mod audit_damage;
+mod audit_evidence;
 mod bench;
 mod commands;
 mod configuration;
@@ -50,4 +52,6 @@ mod shards;
 mod silence;
 mod snapshot;
 mod snapshots;
+mod teams;
+mod text;
 mod tls;

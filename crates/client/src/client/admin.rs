@@ -615,6 +615,17 @@ impl Client {
         .await
     }
 
+    /// Reads all keys that the servers have had, to verify checkpoints of the audit log.
+    ///
+    /// # Errors
+    /// `Invalid`: the server is older than 0.3.0.
+    pub async fn key_history(&self) -> Result<quorate_wire::api::KeyHistory, Error> {
+        self.read("read the history of keys", |api, timeout| async move {
+            api.list_key_history(ListKeys::default(), timeout).await
+        })
+        .await
+    }
+
     /// Reads items of the record of who led what, when and why, from a number on.
     ///
     /// # Errors
@@ -631,7 +642,7 @@ impl Client {
             items_max,
             about: about.cloned(),
         };
-        self.read("read the record", |api, timeout| {
+        self.read("read the audit log", |api, timeout| {
             let request = request.clone();
             async move { api.read_record(request, timeout).await }
         })

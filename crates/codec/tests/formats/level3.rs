@@ -3,7 +3,7 @@
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
 use quorate_coord::{
-    AccessChange, Command, DivergenceCommand, Envelope, NameCommand, OperationAction,
+    AccessChange, AuditCommand, Command, DivergenceCommand, Envelope, NameCommand, OperationAction,
     OperationActionKind, OperationCommand, Outcome, OverloadCommand, ReplicaStep, Reply,
     RequestKey, SetStep, ShardAction, ShardCommand, State,
 };
@@ -141,7 +141,24 @@ pub(crate) fn commands() -> Vec<Command> {
     .into_iter()
     .chain(operation_commands(session).map(Command::Operations))
     .chain(divergence_commands().map(Command::Divergences))
+    .chain([Command::Names(NameCommand::Adopt { session })])
+    .chain(audit_commands().map(Command::Audit))
     .collect()
+}
+
+fn audit_commands() -> [AuditCommand; 3] {
+    let key = quorate_keys::MemberKey::from_seed(&[1; 32]);
+    let mut history = quorate_record::KeyHistory::default();
+    history.add(ReplicaId(1), key.public());
+    [
+        AuditCommand::Denied {
+            user: Principal::new("eve").ok(),
+            call: "/metrics".into(),
+            count: 2,
+        },
+        AuditCommand::DownloadSnapshot,
+        AuditCommand::Endorse(Box::new((key.public(), history.due_from(&key).unwrap()))),
+    ]
 }
 
 fn divergence_commands() -> impl Iterator<Item = DivergenceCommand> {

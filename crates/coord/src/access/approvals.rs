@@ -15,8 +15,6 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::access::EVERYWHERE;
-use crate::access::permissions::Needs;
-use crate::audit::approved;
 use crate::command::validate;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
@@ -135,10 +133,6 @@ impl ApprovalStore {
         Ok(())
     }
 
-    pub(super) fn drop_all(&mut self) {
-        self.waiting.clear();
-    }
-
     /// False if the action already needs just that.
     pub(crate) fn require(
         &mut self,
@@ -218,36 +212,9 @@ impl State {
         term: Term,
         envelope: &Envelope,
     ) -> Outcome {
-        let needed = self.governed(envelope).and_then(|(action, on)| {
-            let rule = self.approval_rule(action)?;
-            Some((action, on.to_owned(), rule))
-        });
-        match needed {
+        match self.approvals_for(envelope) {
             Some((action, on, rule)) => self.ask(cx, term, envelope, action, on, rule),
             None => self.execute(cx, term, envelope),
-        }
-    }
-
-    /// What a command does, if that could need approvals.
-    fn governed<'a>(&self, envelope: &'a Envelope) -> Option<(Action, &'a str)> {
-        if envelope.request == RequestKey::Internal {
-            return None;
-        }
-        match (&envelope.command, envelope.command.needs()) {
-            (Command::Auth { .. }, _) => Some((Action::ChangeAccess, "")),
-            // Another policy could elect a stale node, as accepting a loss does.
-            (Command::UpdateGroup { group, spec, .. }, _)
-                if self.has_planners()
-                    && (self.group(group))
-                        .is_some_and(|it| it.is_freshest() && it.spec.policy != spec.policy) =>
-            {
-                Some((Action::ForcedTransfer, group.as_str()))
-            }
-            (_, Needs::Right(action, on)) => Some((action, on)),
-            (_, Needs::Session(session)) if self.is_of_another(&envelope.principal, session) => {
-                Some((Action::RevokeSession, ""))
-            }
-            _ => None,
         }
     }
 
@@ -422,10 +389,8 @@ impl State {
         waiting: WaitingChange,
         decision: &Decision,
     ) -> Outcome {
-        let made = cx
-            .notes
-            .was_on
-            .then(|| approved(number, &waiting, decision));
+        let made = (cx.notes.was_on || self.has_planners())
+            .then(|| self.approved(number, &waiting, decision));
         let members = match waiting.change {
             AskedChange::Members { action, change, .. } => {
                 self.allow(&waiting.by, action, EVERYWHERE)?;
@@ -433,6 +398,10 @@ impl State {
             }
             AskedChange::Command(mut command) => {
                 if let Command::Auth {
+                    caller: Some(caller),
+                    ..
+                }
+                | Command::RevokeLease {
                     caller: Some(caller),
                     ..
                 } = &mut *command
@@ -463,6 +432,10 @@ impl State {
             missing: 0,
             members,
         })
+    }
+
+    pub(crate) fn drop_waiting_changes(&mut self) {
+        Arc::make_mut(&mut self.access.approvals).waiting.clear();
     }
 
     /// The command that a change would make.

@@ -4,11 +4,11 @@
 use imbl::{OrdMap, OrdSet};
 use quorate_record::Subject;
 use quorate_text::Message;
-use quorate_types::{Action, ClusterTime, FeatureLevel, NodeName, Principal};
+use quorate_types::{Action, ClusterTime, FeatureLevel, NodeName, Principal, SessionKey};
 use serde::{Deserialize, Serialize};
 
 use super::permissions::Needs;
-use super::{ANONYMOUS, AccessStore};
+use super::{ANONYMOUS, AccessStore, EVERYWHERE, denied};
 use crate::command::{Envelope, Subcommand};
 use crate::context::Context;
 use crate::level::FEATURE_LEVEL_OF_PLANNERS;
@@ -76,6 +76,11 @@ pub enum NameCommand {
         /// The name.
         node: NodeName,
     },
+    /// Makes the caller the owner of a session from before access control, and of its names.
+    Adopt {
+        /// The session.
+        session: SessionKey,
+    },
 }
 
 impl Subcommand for NameCommand {
@@ -84,30 +89,44 @@ impl Subcommand for NameCommand {
     }
 
     fn needs(&self) -> Needs<'_> {
-        Needs::Right(Action::ChangeAccess, "")
+        match self {
+            Self::Release { .. } => Needs::Right(Action::ChangeAccess, ""),
+            Self::Adopt { .. } => Needs::Nothing,
+        }
     }
 
     fn audit(&self) -> Option<(Message, Vec<Subject>)> {
-        let Self::Release { node } = self;
+        let Self::Release { node } = self else {
+            return None;
+        };
         let subjects = vec![Subject::Node(node.clone())];
         Some((Message::ReleaseName { node: node.clone() }, subjects))
     }
 
     fn size_bytes(&self) -> usize {
-        let Self::Release { node } = self;
-        node.as_str().len()
+        match self {
+            Self::Release { node } => node.as_str().len(),
+            Self::Adopt { session } => size_of_val(session),
+        }
     }
 
-    fn effort(&self, _: &State) -> usize {
-        1
+    fn effort(&self, state: &State) -> usize {
+        match self {
+            Self::Release { .. } => 1,
+            Self::Adopt { session } => 1 + state.seat_size(session.id),
+        }
     }
 
-    fn apply(&self, state: &mut State, cx: &mut Context<'_>, _: &Envelope) -> Outcome {
-        let Self::Release { node } = self;
-        let names = [Name::Node(node.clone()), Name::Agent(node.clone())];
-        let owners = names.map(|name| state.access.owners.remove(&name));
-        if owners.iter().all(Option::is_none) {
-            return Err(Rejection::UnknownNode { node: node.clone() });
+    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
+        match self {
+            Self::Release { node } => {
+                let names = [Name::Node(node.clone()), Name::Agent(node.clone())];
+                let owners = names.map(|name| state.access.owners.remove(&name));
+                if owners.iter().all(Option::is_none) {
+                    return Err(Rejection::UnknownNode { node: node.clone() });
+                }
+            }
+            Self::Adopt { session } => state.adopt_session(cx, *session, &envelope.principal)?,
         }
         cx.changed = true;
         State::done()
@@ -115,19 +134,70 @@ impl Subcommand for NameCommand {
 }
 
 impl State {
-    /// Refuses a name that belongs to another user.
+    pub(super) fn owner_of(&self, name: &Name) -> Option<&Principal> {
+        self.access.owners.by_name.get(name).map(|it| &it.user)
+    }
+
+    /// Refuses a name that belongs to another user. A node and its agent must be of one team.
     pub(crate) fn check_owner(&self, name: &Name, user: &Principal) -> Result<(), Rejection> {
-        let owner = self.access.owners.by_name.get(name);
-        match owner.filter(|it| self.access.is_on && it.user != *user) {
-            None => Ok(()),
-            Some(owner) => {
-                let (Name::Node(node) | Name::Agent(node)) = name;
-                Err(Rejection::NameOwned {
-                    node: node.clone(),
-                    owner: owner.user.clone(),
-                })
-            }
+        let (node, sibling) = match name {
+            Name::Node(node) => (node, Name::Agent(node.clone())),
+            Name::Agent(node) => (node, Name::Node(node.clone())),
+        };
+        let of_sibling = || {
+            self.owner_of(&sibling)
+                .filter(|it| !self.are_teammates(it, user))
+        };
+        match self.owner_of(name).or_else(of_sibling) {
+            Some(owner) if self.access.is_on && owner != user => Err(Rejection::NameOwned {
+                node: node.clone(),
+                owner: owner.clone(),
+            }),
+            _ => Ok(()),
         }
+    }
+
+    /// Whether a session from before access control waits for [`NameCommand::Adopt`].
+    #[must_use]
+    pub fn is_ownerless(&self, session: SessionKey) -> bool {
+        self.access.is_on
+            && self.has_planners()
+            && self
+                .live(session)
+                .is_some_and(|it| it.principal.as_str() == ANONYMOUS)
+    }
+
+    fn adopt_session(
+        &mut self,
+        cx: &mut Context<'_>,
+        key: SessionKey,
+        user: &Principal,
+    ) -> Result<(), Rejection> {
+        if !self.is_ownerless(key) {
+            return match self.is_of_another(user, key) {
+                true => Err(denied(user, Action::RevokeSession, EVERYWHERE)),
+                false => Ok(()),
+            };
+        }
+        for group in self.groups_contended(key.id) {
+            self.allow(user, Action::Contend, Some(group.key.name.as_str()))?;
+        }
+        let node = self.live(key).and_then(|it| it.node.clone());
+        let agent = self.agents().find(|(_, it)| it.session == key.id);
+        let names = [
+            node.map(Name::Node),
+            agent.map(|it| Name::Agent(it.0.clone())),
+        ];
+        names
+            .iter()
+            .flatten()
+            .try_for_each(|it| self.check_owner(it, user))?;
+        self.set_session_user(key.id, user);
+        for name in names.into_iter().flatten() {
+            self.claim_name(name, user);
+            self.touch_operations(cx);
+        }
+        Ok(())
     }
 
     /// A user begins to use a name, and owns it from here on.

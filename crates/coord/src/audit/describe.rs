@@ -1,7 +1,7 @@
 //! Commands as the audit log and approvals show them.
 
 use quorate_text::Message;
-use quorate_types::ShardOrder;
+use quorate_types::{SessionId, ShardOrder};
 
 use crate::access::AccessChange;
 use crate::access::approvals::Decision;
@@ -46,6 +46,9 @@ impl Command {
                 admission: *admission,
             },
             Self::RevokeSession { session } => Message::EndSession { session: *session },
+            Self::RevokeLease { id, .. } => Message::EndSession {
+                session: SessionId(*id),
+            },
             Self::CloseSession { session } => Message::EndSession {
                 session: session.id,
             },
@@ -117,6 +120,9 @@ impl Command {
                 .audit()
                 .map_or(Message::OtherChange, |(what, _)| what),
             Self::Divergences(command) => command
+                .audit()
+                .map_or(Message::OtherChange, |(what, _)| what),
+            Self::Audit(command) => command
                 .audit()
                 .map_or(Message::OtherChange, |(what, _)| what),
             Self::Names(command) => command

@@ -68,6 +68,9 @@ impl State {
             Command::SteerShards { .. } => self.shards().take(enough).count(),
             Command::HostShards { loads, .. } => loads.len(),
             Command::Kv { op, .. } => self.kv_effort(op, enough),
+            Command::Auth { .. } | Command::Access { .. } | Command::RaiseFeatureLevel { .. } => {
+                self.enforcing_effort(command)
+            }
             Command::Advance => self.kv.sweep_effort(),
             Command::Decide { change, .. } => self
                 .asked_command(*change)
@@ -77,6 +80,7 @@ impl State {
             Command::Names(command) => command.effort(self),
             Command::Overload(command) => command.effort(self),
             Command::Divergences(command) => command.effort(self),
+            Command::Audit(command) => command.effort(self),
             Command::OpenSession { .. }
             | Command::UpdateGroup { .. }
             | Command::DeleteGroup { .. }
@@ -87,10 +91,7 @@ impl State {
             | Command::CompactKv { .. }
             | Command::GrantLease { .. }
             | Command::Alarm { .. }
-            | Command::Auth { .. }
-            | Command::Access { .. }
             | Command::AskForMembers { .. }
-            | Command::RaiseFeatureLevel { .. }
             | Command::MemberKeys { .. }
             | Command::Elected { .. }
             | Command::OfferSteps { .. }

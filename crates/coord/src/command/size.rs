@@ -176,6 +176,7 @@ impl Command {
             Command::Names(command) => command.size_bytes(),
             Command::Overload(command) => command.size_bytes(),
             Command::Divergences(command) => command.size_bytes(),
+            Command::Audit(command) => command.size_bytes(),
             Command::MemberKeys { keys } => keys.len() * 40,
             Command::Elected { votes, .. } => votes.len() * 72,
             Command::CloseSession { .. }

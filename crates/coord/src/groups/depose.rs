@@ -57,8 +57,7 @@ impl State {
     }
 
     fn is_live_contender(&self, group: &Group, session: SessionId) -> bool {
-        group.contenders.contains_key(&session)
-            && self.session(session).is_some_and(|found| !found.revoked)
+        group.contenders.contains_key(&session) && self.may_take_part(session, &group.key.name)
     }
 
     /// The group of a tenure, provided that the tenure is its current one.
@@ -98,6 +97,9 @@ impl State {
         let Some(node) = node.filter(|_| group.contenders.contains_key(&key.id)) else {
             return Err(refused(Message::NotContending));
         };
+        if !self.may_take_part(key.id, &group.key.name) {
+            return Err(refused(Message::LacksRole));
+        }
         if group.holder() == Some(key.id) {
             return Err(refused(Message::ReportsItself));
         }

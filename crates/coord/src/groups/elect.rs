@@ -68,6 +68,8 @@ pub enum Exclusion {
     NotAMember,
     /// A step of an operation needs its node to follow in this group.
     InStep,
+    /// Its user has lost the role for this group.
+    LacksRole,
 }
 
 /// An eligible contender, with what the election compares.
@@ -156,6 +158,9 @@ impl State {
         let found = self.session(session).expect("a contender's session lives");
         if found.revoked {
             return Err(Exclusion::SessionRevoked);
+        }
+        if !self.may_serve(&found.principal, group.key.name.as_str()) {
+            return Err(Exclusion::LacksRole);
         }
         if contender.withdrawing {
             return Err(Exclusion::Withdrawing);
@@ -269,7 +274,10 @@ impl State {
     /// The bid of a polled contender that must lead because no other has its data, even if it is
     /// cordoned or draining.
     pub(super) fn bid_for_its_data(&self, group: &Group, session: SessionId) -> Option<Bid> {
-        let node = self.node(self.session(session)?.node.as_ref()?)?;
+        let found = self
+            .session(session)
+            .filter(|it| self.may_serve(&it.principal, group.key.name.as_str()))?;
+        let node = self.node(found.node.as_ref()?)?;
         let cooldown = group.cooldown(&node.spec.name);
         let is_failing = cooldown.is_some_and(|it| it.strict && it.until > self.cluster_time);
         let contender = group.contenders.get(&session)?;

@@ -81,7 +81,7 @@ impl State {
             .chain(copies)
             .find(|node| {
                 let session = self.node(node).and_then(|it| self.session(it.session?));
-                session.is_some_and(|it| !it.revoked)
+                session.is_some_and(|it| self.may_take_part(it.key.id, &group.key.name))
                     && tally.answers.iter().all(|it| it.node != **node)
             });
         let highest = tally.answers.iter().max_by_key(|it| {

@@ -43,6 +43,7 @@ impl State {
             }
             Err(Exclusion::NotAMember) => return Err(refuse(Message::NotAMember)),
             Err(Exclusion::InStep) => return Err(refuse(Message::InStep)),
+            Err(Exclusion::LacksRole) => return Err(refuse(Message::LacksRole)),
             // `admit` has no other reason.
             Err(_) => return Err(refuse(Message::NotContending)),
         }
@@ -188,7 +189,9 @@ impl State {
                 contender.expect("it was found above").withdrawing = false;
             });
             cx.dirty.insert(id);
-            if self.by_id(id).phase == Phase::Polling && self.unrevoked(session).is_ok() {
+            if self.by_id(id).phase == Phase::Polling
+                && self.may_take_part(session.id, &self.by_id(id).key.name)
+            {
                 self.join_poll(cx, id, session.id);
             }
         }

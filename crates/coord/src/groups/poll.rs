@@ -17,7 +17,7 @@ impl State {
     /// Begins a tenure and asks all live contenders for their positions.
     pub(super) fn start_poll(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.by_id(id);
-        let can_answer = |session: SessionId| self.session(session).is_some_and(|s| !s.revoked);
+        let can_answer = |session: SessionId| self.may_take_part(session, &group.key.name);
         let asked: RareMap<SessionId, Option<Position>> = group
             .contenders
             .iter()

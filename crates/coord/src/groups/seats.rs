@@ -128,4 +128,32 @@ impl State {
             seat.held.len() + seat.aside.len() + seat.contending.len()
         })
     }
+
+    /// Ends a session's part in the groups for which it has lost its role, and resumes it where the
+    /// role is back. It stays a contender, since its node would not know to contend again.
+    pub(crate) fn follow_contender_role(
+        &mut self,
+        cx: &mut Context<'_>,
+        session: SessionId,
+        had_role: impl Fn(&quorate_types::GroupName) -> bool,
+    ) {
+        let roles = self.groups_contended(session).filter_map(|group| {
+            let has_role = self.may_take_part(session, &group.key.name);
+            (has_role != had_role(&group.key.name)).then_some((group.id, has_role))
+        });
+        for (id, has_role) in roles.collect::<Vec<_>>() {
+            let group = self.by_id(id);
+            if has_role {
+                if group.phase == Phase::Polling && !group.contenders[&session].withdrawing {
+                    self.join_poll(cx, id, session);
+                }
+                self.rebalance_leaders();
+            } else if group.holder() == Some(session) {
+                self.stop_tenure(cx, id, Cause::Ordered);
+            } else {
+                self.leave_aside(cx, id, session, Cause::Ordered);
+            }
+            cx.dirty.insert(id);
+        }
+    }
 }

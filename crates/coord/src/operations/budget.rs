@@ -21,6 +21,7 @@ const SERVICE_LABEL: &str = "service";
 pub(super) enum Obstacle<'a> {
     NoLeader(&'a GroupName),
     NoAgent(&'a NodeName),
+    ForeignAgent(&'a NodeName),
     UnknownCommand(&'a NodeName, &'a str),
     NodeBusy(&'a NodeName, OperationNumber),
     /// As many other nodes as allowed are unavailable.
@@ -246,6 +247,9 @@ impl<'a> DisruptionBudget<'a> {
         let (state, limits) = (self.state, &self.own.operation.plan.limits);
         let node = state.node_of_step(planned)?;
         let agent = state.trusted_agent(node).ok_or(Obstacle::NoAgent(node))?;
+        if !state.may_run(agent.session, node, planned) {
+            return Err(Obstacle::ForeignAgent(node));
+        }
         if !agent.commands.contains(&planned.run) {
             return Err(Obstacle::UnknownCommand(node, &planned.run));
         }

@@ -140,6 +140,9 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
     match obstacle {
         Obstacle::NoLeader(group) => format!("nobody leads group {group:?}"),
         Obstacle::NoAgent(node) => format!("no agent works on node {node:?}"),
+        Obstacle::ForeignAgent(node) => {
+            format!("the agent of node {node:?} lacks the role `node` for its groups")
+        }
         Obstacle::UnknownCommand(node, run) => {
             format!("the agent of node {node:?} knows no {run:?}")
         }

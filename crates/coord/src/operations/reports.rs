@@ -162,7 +162,12 @@ impl State {
                 } else {
                     StepPhase::Failed
                 };
-                StepEnd::Failed(step.said.clone())
+                // The reason may quote a secret, and the audit log is permanent.
+                StepEnd::Failed(if has_planners {
+                    String::new()
+                } else {
+                    step.said.clone()
+                })
             }
         };
         if has_planners {
@@ -214,7 +219,9 @@ impl State {
                 if let StepPhase::Ordered { session, .. } = step.phase {
                     // A revoked agent may work until its session is over.
                     let is_interrupted = self.session(session).is_none();
-                    let has_moved = !self.is_in_place(operation, at);
+                    let lacks_role = |node| !self.may_run(session, node, operation.planned_at(at));
+                    let has_moved = !self.is_in_place(operation, at)
+                        || !is_interrupted && step.node.as_ref().is_some_and(lacks_role);
                     if is_interrupted || has_moved {
                         stale.push((number, at, has_moved));
                     }

@@ -214,6 +214,7 @@ impl State {
         };
         let may_get = |node: &NodeName| {
             host(node).is_some_and(|it| it.sets.contains(&shard.set) && it.is_open(spec))
+                && self.may_host_set(node, &shard.set)
                 && is_spread(node)
                 && !shard
                     .replicas
@@ -445,10 +446,9 @@ impl State {
         };
         let spec = &self.shards.sets[&shard.set].spec;
         let is_lost = |node| {
-            self.shards
-                .hosts
-                .get(node)
-                .is_some_and(|it| it.is_lost(spec, self.cluster_time))
+            self.shards.hosts.get(node).is_some_and(|it| {
+                it.is_lost(spec, self.cluster_time) || !self.may_host_set(node, &shard.set)
+            })
         };
         // With fewer replicas nobody can be elected, and a merging shard gets no more.
         let needed = match spec.group.policy {

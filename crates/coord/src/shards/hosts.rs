@@ -135,6 +135,27 @@ impl State {
         Self::done()
     }
 
+    /// Places a set anew after a host has lost or regained its role. A host cannot be told to stop
+    /// serving one set, so a loss revokes its session.
+    pub(crate) fn follow_host_role(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: &NodeName,
+        set: &GroupName,
+    ) {
+        if !self.shards.sets.contains_key(set) {
+            return;
+        }
+        if let Some(session) = self.node(node).and_then(|it| it.session)
+            && !self.may_host_set(node, set)
+        {
+            self.revoke_session(cx, session)
+                .expect("a node's session lives");
+        }
+        self.request_placement(cx, set, Trigger::Hosts);
+        cx.changed = true;
+    }
+
     /// Notes that a node's session ended. Others get its shards if it stays away.
     pub(crate) fn miss_host(&mut self, node: &NodeName) {
         if !self.shards.hosts.contains_key(node) {

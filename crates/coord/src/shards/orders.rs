@@ -230,7 +230,7 @@ impl State {
             .shards
             .hosts
             .get(to)
-            .filter(|host| host.sets.contains(&shard.set));
+            .filter(|host| host.sets.contains(&shard.set) && self.may_host_set(to, &shard.set));
         let host = host.ok_or_else(|| cannot(name, Message::HostNotInSet { node: to.clone() }))?;
         if host.is_drained {
             return Err(cannot(name, Message::HostDrained { node: to.clone() }));

@@ -133,12 +133,13 @@ fn places(state: &State, set: &GroupName) -> (Vec<NodeName>, Vec<Place>) {
         let value = spec.spread.as_ref().map_or(at, |label| {
             *values.entry(host.labels.get(label)).or_insert(at)
         });
+        let has_role = state.may_host_set(node, set);
         let place = Place {
             weight: host.weight,
             value,
             elsewhere: elsewhere.get(node).copied().unwrap_or(0),
-            is_open: host.is_open(spec),
-            is_lost: host.is_lost(spec, now),
+            is_open: host.is_open(spec) && has_role,
+            is_lost: host.is_lost(spec, now) || !has_role,
             is_gone: host.is_gone(spec, now),
             is_stalled: stalled.contains(node),
             is_flapping: state.is_flapping(node, spec, now),

@@ -39,8 +39,10 @@ pub(super) fn standby(state: &State, id: GroupId) -> Vec<&NodeName> {
         return Vec::new();
     };
     let spec = &state.shards.sets[&shard.set].spec;
-    let is_open =
-        |node: &&NodeName| (state.shards.hosts.get(*node)).is_some_and(|it| it.is_open(spec));
+    let is_open = |node: &&NodeName| {
+        (state.shards.hosts.get(*node))
+            .is_some_and(|it| it.is_open(spec) && state.may_host_set(node, &shard.set))
+    };
     let acks = acks_of(spec);
     if membership.set.acks <= acks && shard.wanted().filter(is_open).count() > acks as usize {
         return Vec::new();
@@ -67,6 +69,7 @@ pub(super) fn plan_set(draft: &mut Draft<ShardAction>, state: &State, id: GroupI
         let is_lost = |node| {
             let host = state.shards.hosts.get(node);
             host.is_none_or(|it| it.is_lost(spec, state.cluster_time))
+                || !state.may_host_set(node, &shard.set)
         };
         if shard.wanted().any(is_lost) || state.is_giving_over(parent) {
             propose(draft, state, id, SetStep::CancelSplit);

@@ -68,6 +68,8 @@ impl State {
         self.members = Arc::default();
         // Nodes report their open tails again, and old orders must not be repeated.
         self.divergences = Arc::default();
+        // They may have been rejected or made after the snapshot.
+        self.drop_waiting_changes();
         self.overload = Arc::new(self.overload.restored());
         self.record = Arc::new(self.record.of_new_cluster());
         self.operations = Arc::new(self.operations.restored(

@@ -3,11 +3,12 @@
 use quorate_consensus::MemberChange;
 use quorate_coord as coord;
 use quorate_coord::{Command, Reply};
-use quorate_types::{Action, WallTime};
+use quorate_types::{Action, Principal, WallTime};
 use quorate_wire::api::{self, ApiError, Caller};
 
 use super::convert::unexpected;
-use super::{ApiState, members};
+use super::{ApiState, PAGE_BYTES, members};
+use crate::access::may_view;
 
 /// How long `quorate status` shows a change that was made without its approvals.
 const OVERRIDE_SHOWN_MS: u64 = 7 * 24 * 3_600_000;
@@ -39,22 +40,39 @@ pub(crate) fn ask_for_members(change: &MemberChange) -> Command {
     }
 }
 
-fn override_view(made: &coord::Override) -> api::Override {
+/// The change and the reason may name another team's groups.
+fn override_view(
+    state: &coord::State,
+    caller: &Principal,
+    made: &coord::Override,
+) -> api::Override {
+    let is_visible = made.asked_by == *caller || may_view(state, caller, "");
+    let shown = |text: String| {
+        if is_visible {
+            text
+        } else {
+            "(for viewers of the whole cluster)".to_owned()
+        }
+    };
     api::Override {
         number: made.number,
-        what: made.what.render(),
+        what: shown(made.what.render()),
         asked_by: made.asked_by.clone(),
         by: made.by.clone(),
-        reason: made.reason.clone(),
+        reason: shown(made.reason.clone()),
         at_ms: made.at.0,
     }
 }
 
 /// The overrides that everybody should know of.
-pub(super) fn recent_overrides(state: &coord::State, now: WallTime) -> Vec<api::Override> {
+pub(super) fn recent_overrides(
+    state: &coord::State,
+    caller: &Principal,
+    now: WallTime,
+) -> Vec<api::Override> {
     let made = state.overrides().iter();
     made.filter(|made| now.0.saturating_sub(made.at.0) < OVERRIDE_SHOWN_MS)
-        .map(override_view)
+        .map(|it| override_view(state, caller, it))
         .collect()
 }
 
@@ -65,20 +83,30 @@ impl ApiState {
         request: api::ListChanges,
     ) -> Result<api::ChangeList, ApiError> {
         let version = self.read(caller, request.0, Action::View, None).await?;
+        let _seat = self.admit_list(caller).await?;
         let (state, now) = (&version.state, version.cluster_time_now());
-        let may_see = |change: &coord::WaitingChange| {
-            let on = Some(change.on.as_str());
-            state.allow(&caller.principal, Action::View, on).is_ok()
+        let mut bytes = 0;
+        let mut describe = |change: &coord::AskedChange| {
+            if bytes >= PAGE_BYTES {
+                return format!(
+                    "{} (DETAILS ARE NOT SHOWN until earlier changes are decided)",
+                    change.describe().render()
+                );
+            }
+            let what = state.describe_change(change).render();
+            bytes += what.len();
+            what
         };
         let waiting = state.waiting_changes(now);
-        let waiting =
-            waiting.filter(|(_, change)| change.by == caller.principal || may_see(change));
+        let waiting = waiting.filter(|(_, change)| {
+            change.by == caller.principal || may_view(state, &caller.principal, &change.on)
+        });
         Ok(api::ChangeList {
             revision: state.revision(),
             waiting: waiting
                 .map(|(number, change)| api::WaitingChange {
                     number,
-                    what: change.change.describe().render(),
+                    what: describe(&change.change),
                     by: change.by.clone(),
                     asked_at_ms: change.asked_at.0,
                     left_ms: change.until.ms_since(now),
@@ -89,7 +117,11 @@ impl ApiState {
                     approved_by: change.approved_by.iter().cloned().collect(),
                 })
                 .collect(),
-            overrides: state.overrides().iter().map(override_view).collect(),
+            overrides: state
+                .overrides()
+                .iter()
+                .map(|it| override_view(state, &caller.principal, it))
+                .collect(),
         })
     }
 

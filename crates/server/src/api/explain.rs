@@ -274,6 +274,7 @@ fn excluded(exclusion: &coord::Exclusion, now: ClusterTime) -> String {
     match exclusion {
         coord::Exclusion::SessionRevoked => "its session is revoked".to_owned(),
         coord::Exclusion::NotAMember => "its copy is not in the replica set".to_owned(),
+        coord::Exclusion::LacksRole => quorate_text::Message::LacksRole.render(),
         coord::Exclusion::InStep => "a step of an operation needs it to follow".to_owned(),
         coord::Exclusion::Withdrawing => "it has withdrawn".to_owned(),
         coord::Exclusion::NotOpen {

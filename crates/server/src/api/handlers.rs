@@ -236,18 +236,22 @@ impl Api for ServerApi {
             .await
     }
 
-    async fn status(&self, _caller: Caller) -> Result<api::ServerStatus, ApiError> {
-        self.state.status().await
+    async fn status(&self, caller: Caller) -> Result<api::ServerStatus, ApiError> {
+        self.state.status(&caller.principal).await
     }
 
     async fn list_warnings(&self, _caller: Caller) -> Result<Vec<api::Warning>, ApiError> {
         let status = self.state.replica_status().await?;
         let overload = self.state.calls.admission.overload();
-        Ok(warnings::of(
-            &status,
-            &self.state.publisher.version(),
-            overload,
-        ))
+        let mut all = warnings::of(&status, &self.state.publisher.version(), overload);
+        all.extend(
+            self.state
+                .record
+                .is_damaged
+                .borrow()
+                .then(warnings::of_audit_damage),
+        );
+        Ok(all)
     }
 
     async fn transfer_leader(
@@ -625,6 +629,14 @@ impl Api for ServerApi {
         let (user, per_second) = (request.user, request.per_second);
         let command = Command::Overload(OverloadCommand::LimitRate { user, per_second });
         self.state.done(&caller, request.mutation, command).await
+    }
+
+    async fn list_key_history(
+        &self,
+        caller: Caller,
+        request: api::ListKeys,
+    ) -> Result<api::KeyHistory, ApiError> {
+        self.state.list_key_history(&caller, request).await
     }
 
     async fn list_divergences(

@@ -127,7 +127,12 @@ async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &D
             let _ = down.send(Err(error)).await;
             End
         }
-        Err(error) => refuse(down, error).await,
+        Err(error) => {
+            if error.kind == ApiErrorKind::PermissionDenied {
+                api.note_denied(&caller.principal, &error.message);
+            }
+            refuse(down, error).await
+        }
     }
 }
 
@@ -211,6 +216,18 @@ async fn resume(
         version = tokio::time::timeout(REACH_TIMEOUT, reached)
             .await
             .map_err(late)?;
+    }
+    if version.state.is_ownerless(session) {
+        let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
+        let (outcome, _) = api
+            .propose(
+                caller,
+                RequestKey::Unkeyed,
+                quorate_wire::api::CONTRACT,
+                adopt,
+            )
+            .await?;
+        outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
     }
     match version.state.session(session.id) {
         Some(found) if found.key == session => {
@@ -566,6 +583,7 @@ impl<'a> NodeStream<'a> {
                         if closes && (outcome.is_ok() || is_unknown_session(&outcome)) {
                             return Err(self.gone().await);
                         }
+                        self.api.note_denied_items(&self.caller.principal, &outcome);
                         NodeDown::RequestDone {
                             request_seq: seq,
                             outcome: convert::request_done(outcome),

@@ -1,9 +1,8 @@
 //! The cluster's mode and the rate limits.
 
-use quorate_coord::{Command, Overload, OverloadCommand, RequestKey};
-use quorate_replica::Response;
-use quorate_types::{Action, Principal, Revision, TraceId};
-use quorate_wire::api::{ApiError, CONTRACT, Caller, GetOverload, OverloadView};
+use quorate_coord::{Command, Overload, OverloadCommand};
+use quorate_types::Action;
+use quorate_wire::api::{ApiError, Caller, GetOverload, OverloadView};
 
 use super::ApiState;
 
@@ -34,20 +33,6 @@ impl ApiState {
     /// Proposes this server's own word about load, and waits until it sees the effect. The caller
     /// tries again if there is none.
     pub(crate) async fn report_load(&self, command: OverloadCommand) {
-        let command = Command::Overload(command);
-        if self.publisher.version().state.feature_level() < command.feature_level() {
-            return;
-        }
-        let own = Principal::new("quorate").expect("a valid name");
-        let request = self.proposal(
-            own,
-            TraceId::default(),
-            RequestKey::Unkeyed,
-            CONTRACT,
-            command,
-        );
-        if let Response::Applied { index, .. } = self.calls.call(request).await {
-            drop(self.publisher.reached(index, Revision::ZERO).await);
-        }
+        self.propose_own(Command::Overload(command)).await;
     }
 }

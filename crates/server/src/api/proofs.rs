@@ -92,7 +92,7 @@ impl ApiState {
     }
 
     /// Others could not verify what this server signs before the state has its key.
-    fn check_key(&self, state: &coord::State) -> Result<(), ApiError> {
+    pub(super) fn check_key(&self, state: &coord::State) -> Result<(), ApiError> {
         let (needed, in_force) = (coord::FEATURE_LEVEL_OF_KEYS, state.feature_level());
         if in_force < needed {
             return Err(refusal::of(Refusal::FeatureLevel { needed, in_force }));

@@ -1,113 +1,136 @@
-//! Reads the record from this server's files, and proves what is in it.
+//! Reads the audit log from this server's files, and proves what is in it. An answer has no gap:
+//! damage gives an error, on which clients ask another server.
 
-use std::path::Path;
+use std::collections::BTreeMap;
 
-use quorate_record::{Checkpoint, Item, Subject, prove_continuation, prove_item};
-use quorate_storage::{RecordFiles, RecordHashes, RecordNames, StorageError};
-use quorate_types::Action;
+use quorate_coord::{AuditCommand, Command, State};
+use quorate_record::{Checkpoint, Item, KeyHistory, Subject};
+use quorate_storage::{RecordNames, RecordReader};
+use quorate_types::{Action, Principal};
 use quorate_wire::api::{
-    ApiError, ApiErrorKind, Caller, ProveRecord, ProvenRecord, ReadRecord, RecordPage, RecordProof,
+    ApiError, ApiErrorKind, Caller, ListKeys, ProveRecord, ProvenRecord, ReadRecord, RecordPage,
+    RecordProof,
 };
-use tokio::sync::watch;
 
 use super::{ApiState, REACH_TIMEOUT};
 use crate::record::blocking;
 
-/// Most files that are searched for a name in one call, so that each ends soon.
-const FILES_TOGETHER: usize = 8;
+/// Most pages that are searched for a name in one call, so that each ends soon.
+const PAGES_TOGETHER: usize = 8;
 
 /// Items with their numbers, and where to read on.
 type Found = (Vec<(u64, Vec<u8>)>, u64);
 
-fn internal(error: impl std::fmt::Display) -> ApiError {
-    ApiError::new(ApiErrorKind::Internal, error.to_string())
+fn is_about(item: &[u8], about: &Subject) -> bool {
+    // The client says so if it cannot read an item either.
+    Item::decode(item)
+        .and_then(|it| it.subjects())
+        .map_or(true, |it| it.contains(about))
 }
 
-/// Waits until the files have caught up with the state.
-async fn reach<T>(
-    mut files: watch::Receiver<T>,
-    is_there: impl FnMut(&T) -> bool,
-) -> Result<(), ApiError> {
-    let reached = tokio::time::timeout(REACH_TIMEOUT, files.wait_for(is_there)).await;
-    if reached.is_ok_and(|reached| reached.is_ok()) {
-        return Ok(());
-    }
-    let message = "this server has not written all of the record yet: its disk is slow, or it still copies older items from the others";
-    Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(1_000))
-}
-
-fn read(folder: &Path, from: u64, items_max: usize) -> Result<Found, StorageError> {
-    let page = RecordFiles::read(folder, from, items_max)?;
-    let next = page.first + page.items.len() as u64;
-    Ok(((page.first..).zip(page.items).collect(), next))
-}
-
-/// Reads only the items that tell of something.
+/// Reads on until it finds something. The error is the number of a damaged item.
 fn find(
-    folder: &Path,
-    (from, size): (u64, u64),
-    items_max: usize,
-    about: &Subject,
-) -> Result<Found, StorageError> {
-    let code = about.code();
-    let mut found = Vec::new();
-    let mut next = from;
-    for _ in 0..FILES_TOGETHER {
-        next = RecordNames::find(folder, next, code)?;
-        let (items, after) = read(folder, next, usize::MAX)?;
-        if items.is_empty() {
-            next = size;
+    reader: &RecordReader,
+    names: &BTreeMap<u64, RecordNames>,
+    request: &ReadRecord,
+) -> Result<Found, u64> {
+    let (mut next, items_max) = (request.from, request.items_max.max(1) as usize);
+    let about = request.about.as_ref();
+    for _ in 0..PAGES_TOGETHER {
+        while let Some(names) = names
+            .get(&next)
+            .filter(|it| about.is_some_and(|about| it.lacks(&reader.folder, about)))
+        {
+            next = names.end;
+        }
+        if next >= reader.tree.size() {
             break;
         }
-        next = after;
-        for (number, item) in items {
-            let subjects = Item::decode(&item).and_then(|item| item.subjects());
-            if subjects.is_ok_and(|subjects| subjects.contains(about)) {
-                found.push((number, item));
-                if found.len() >= items_max {
-                    return Ok((found, number + 1));
-                }
-            }
+        let items = reader.read(next, about.map_or(items_max, |_| usize::MAX));
+        if items.is_empty() {
+            return Err(next);
+        }
+        let numbers = next..next + items.len() as u64;
+        next = numbers.end;
+        let mut found = numbers
+            .zip(items)
+            .filter(|(_, it)| about.is_none_or(|about| is_about(it, about)));
+        let page: Vec<_> = found.by_ref().take(items_max).collect();
+        if !page.is_empty() {
+            return Ok((page, found.next().map_or(next, |(number, _)| number)));
         }
     }
-    Ok((found, next))
+    Ok((Vec::new(), next))
+}
+
+fn behind(message: impl Into<String>) -> ApiError {
+    ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(300)
 }
 
 impl ApiState {
+    async fn record_reader(&self, state: &State) -> Result<RecordReader, ApiError> {
+        let reader = tokio::time::timeout(REACH_TIMEOUT, self.record.reader(state)).await;
+        reader.ok().flatten().ok_or_else(|| {
+            behind("this server has not written all of the audit log yet: its disk is slow")
+        })
+    }
+
+    fn damaged(&self, what: &str) -> ApiError {
+        self.record.alarm.notify_one();
+        behind(format!(
+            "the audit log of server {} is damaged or incomplete, until another server can repair it: {what}",
+            self.own
+        ))
+    }
+
+    /// A checkpoint that others can verify: the state must have this server's key.
+    fn sign_checkpoint(&self, state: &State) -> Result<String, ApiError> {
+        if state.record_tree().size() > 0 {
+            self.check_key(state)?;
+        }
+        Ok(Checkpoint::of(self.cluster, state.record_tree()).sign(&self.key))
+    }
+
     pub(super) async fn read_record(
         &self,
         caller: &Caller,
-        request: ReadRecord,
+        mut request: ReadRecord,
     ) -> Result<RecordPage, ApiError> {
-        // The record tells of all groups.
+        // The audit log names all groups.
         let version = self
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
         let state = &version.state;
-        let tree = state.record_tree();
-        let size = tree.size();
-        reach(self.record.readable.clone(), |written| *written >= size).await?;
-        let items_max = usize::try_from(request.items_max).unwrap_or(usize::MAX);
-        let (folder, from) = (self.record.folder.clone(), request.from);
+        let reader = self.record_reader(state).await?;
+        let (names, expired) = (
+            self.record.names.borrow().clone(),
+            state.record_expired_before(crate::clock::wall()),
+        );
         let seat = self.admit_list(caller).await?;
-        let (items, next) = blocking(move || {
-            let _seat = seat;
-            match request.about {
-                Some(about) => find(&folder, (from, size), items_max.max(1), &about),
-                None => read(&folder, from, items_max.max(1)),
-            }
-        })
-        .await
-        .map_err(internal)?;
+        let read = blocking(&reader, move |reader| {
+            let (_seat, first) = (seat, reader.first_kept(expired));
+            request.from = request.from.max(first);
+            let found = find(reader, &names, &request).map_err(|damaged| {
+                match reader.next_readable(damaged) {
+                    Some(next) => format!(
+                        "item {damaged} cannot be read; --from-item {next} goes on after the damage"
+                    ),
+                    None => format!("the items from {damaged} on cannot be read"),
+                }
+            });
+            (first, found)
+        });
+        let (complete_from, found) = read.await;
+        let (items, next) = found.map_err(|what| self.damaged(&what))?;
         Ok(RecordPage {
             items,
             next,
-            complete_from: self.record.kept.borrow().complete_from,
-            size,
+            complete_from,
+            size: reader.tree.size(),
             is_on: state.is_recorded(),
             key_prefixes: state.recorded_keys().map(str::to_owned).collect(),
             kept_ms: state.record_kept_ms(),
-            checkpoint: Checkpoint::of(self.cluster, tree).sign(&self.key),
+            checkpoint: self.sign_checkpoint(state)?,
         })
     }
 
@@ -119,49 +142,74 @@ impl ApiState {
         let version = self
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
-        let tree = version.state.record_tree();
-        let size = tree.size();
+        let reader = self.record_reader(&version.state).await?;
+        let size = reader.tree.size();
         let (asked, is_there) = match request.what {
             ProvenRecord::Item(number) => (number, number < size),
             ProvenRecord::Continues(before) => (before, (1..=size).contains(&before)),
         };
         if !is_there {
-            let message = format!("the record has {size} items, so there is no proof for {asked}");
+            let message =
+                format!("the audit log has {size} items, so there is no proof for {asked}");
             return Err(ApiError::invalid(message));
         }
-        self.reach_hashes(size).await?;
-        let hashes = RecordHashes(self.record.folder.clone());
-        let proof = blocking(move || match request.what {
-            ProvenRecord::Item(number) => prove_item(&hashes, number, size),
-            ProvenRecord::Continues(before) => prove_continuation(&hashes, before, size),
+        let proof = blocking(&reader, move |it| match request.what {
+            ProvenRecord::Item(number) => it.prove_item(number),
+            ProvenRecord::Continues(before) => it.prove_continuation(before),
         });
         Ok(RecordProof {
-            hashes: proof.await.map_err(internal)?,
-            checkpoint: Checkpoint::of(self.cluster, tree).sign(&self.key),
+            hashes: proof
+                .await
+                .ok_or_else(|| self.damaged("its hashes give no proof"))?,
+            checkpoint: self.sign_checkpoint(&version.state)?,
         })
     }
 
-    async fn reach_hashes(&self, size: u64) -> Result<(), ApiError> {
-        reach(self.record.kept.clone(), |kept| kept.hashes >= size).await
+    /// The history of keys, all of which this server has endorsed.
+    pub(super) async fn list_key_history(
+        &self,
+        caller: &Caller,
+        request: ListKeys,
+    ) -> Result<KeyHistory, ApiError> {
+        self.read(caller, request.0, Action::View, None).await?;
+        self.endorse_keys().await;
+        let history = Some(self.publisher.version().state.key_history().clone());
+        history
+            .filter(|it| it.due_from(&self.key).is_none())
+            .ok_or_else(|| behind("this server has not signed the newest keys yet"))
     }
 
     /// The newest checkpoint whose tree can be read.
     pub(crate) async fn checkpoint(&self) -> Result<String, ApiError> {
+        // Before that, its log would seem to have shrunk.
+        self.contact.caught_up().await?;
         let version = self.publisher.version();
-        let tree = version.state.record_tree();
-        self.reach_hashes(tree.size()).await?;
-        Ok(Checkpoint::of(self.cluster, tree).sign(&self.key))
+        self.record_reader(&version.state).await?;
+        self.sign_checkpoint(&version.state)
     }
 
-    /// Hashes of complete subtrees over 256^`level` items each. `None` if the tree lacks some.
-    pub(crate) async fn hashes(&self, level: u32, from: u64, count: u64) -> Option<Vec<u8>> {
-        let each = 256_u64.checked_pow(level)?;
-        let needed = from.checked_add(count)?.checked_mul(each)?;
-        if needed > self.record.kept.borrow().hashes {
-            return None;
+    /// Hashes of complete subtrees over 256^`level` items each. `None` if the tree is too small.
+    pub(crate) async fn hashes(
+        &self,
+        level: u32,
+        from: u64,
+        count: u64,
+    ) -> Result<Option<Vec<u8>>, ApiError> {
+        let reader = self.record_reader(&self.publisher.version().state).await?;
+        let needed = 256_u64
+            .checked_pow(level)
+            .and_then(|each| from.checked_add(count)?.checked_mul(each));
+        if needed.is_none_or(|it| it > reader.tree.size()) {
+            return Ok(None);
         }
-        let hashes = RecordHashes(self.record.folder.clone());
-        let hashes = blocking(move || hashes.read(level, from, count)).await;
-        Some(hashes.ok()?.iter().flat_map(|hash| hash.0).collect())
+        let hashes = blocking(&reader, move |it| it.tile(level, from, count)).await;
+        let hashes = hashes.ok_or_else(|| self.damaged("the tile is wrong"))?;
+        Ok(Some(hashes.iter().flat_map(|hash| hash.0).collect()))
+    }
+
+    /// Records that a user downloads a snapshot. Without that, the download must not begin.
+    pub(crate) async fn record_download(&self, state: &State, user: Principal) -> bool {
+        let command = Command::Audit(AuditCommand::DownloadSnapshot);
+        !state.is_recorded() || !state.has_planners() || self.propose_as(user, command).await
     }
 }

@@ -56,10 +56,11 @@ impl ApiState {
         caller: &Caller,
         request: ListBlocked,
     ) -> Result<BlockedList, ApiError> {
-        let on = Some(request.name.as_str());
         let version = self
-            .read(caller, request.freshness, Action::View, on)
+            .read(caller, request.freshness, Action::View, None)
             .await?;
+        let on = version.state.scope_of(&request.name);
+        crate::access::allow(&version.state, &caller.principal, Action::View, Some(&on))?;
         let blocked = version.state.blocked_groups(&request.name);
         let blocked = blocked.map_err(|rejection| refusal::of_rejection(&rejection))?;
         let groups = blocked.into_iter().map(|it| {

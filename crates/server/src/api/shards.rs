@@ -12,6 +12,7 @@ use quorate_wire::api::{
 };
 
 use super::{ApiState, PAGE_BYTES, refusal};
+use crate::access::{allow, may_view};
 
 /// How long the answer to an order waits for its placement.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -30,35 +31,48 @@ fn view(state: &State, name: &GroupName, shard: &Shard) -> ShardView {
     }
 }
 
-/// The sets and the nodes, counted in one walk over all shards.
-fn overview(state: &State) -> (Vec<ShardSetView>, Vec<ShardHostView>) {
-    let sets = state.shard_sets().map(|(name, set)| {
-        let view = ShardSetView {
-            set: name.clone(),
-            spec: set.spec.clone(),
-            shards: 0,
-            moving: 0,
-            unled: 0,
-        };
-        (name, view)
-    });
-    let hosts = state.shard_hosts().map(|(name, host)| {
-        let view = ShardHostView {
-            node: name.clone(),
-            labels: host.labels.clone(),
-            weight: host.weight,
-            replicas: 0,
-            leads: 0,
-            load: 0,
-            is_away: host.away_since.is_some(),
-            is_drained: host.is_drained,
-        };
-        (name, view)
-    });
+fn may_view_set(state: &State, caller: &Caller, set: &GroupName) -> bool {
+    may_view(state, &caller.principal, &format!("{set}/"))
+}
+
+/// The sets that the caller may see and their nodes, counted in one walk over all shards.
+fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Vec<ShardHostView>) {
+    let is_visible = |set: &GroupName| may_view_set(state, caller, set);
+    let sets = state
+        .shard_sets()
+        .filter(|it| is_visible(it.0))
+        .map(|(name, set)| {
+            let view = ShardSetView {
+                set: name.clone(),
+                spec: set.spec.clone(),
+                shards: 0,
+                moving: 0,
+                unled: 0,
+            };
+            (name, view)
+        });
+    let hosts = state
+        .shard_hosts()
+        .filter(|it| it.1.sets.iter().any(is_visible))
+        .map(|(name, host)| {
+            let view = ShardHostView {
+                node: name.clone(),
+                labels: host.labels.clone(),
+                weight: host.weight,
+                replicas: 0,
+                leads: 0,
+                load: 0,
+                is_away: host.away_since.is_some(),
+                is_drained: host.is_drained,
+            };
+            (name, view)
+        });
     let mut sets: BTreeMap<&GroupName, ShardSetView> = sets.collect();
     let mut hosts: BTreeMap<&NodeName, ShardHostView> = hosts.collect();
     for (name, shard) in state.shards() {
-        let set = sets.get_mut(&shard.set).expect("a shard's set exists");
+        let Some(set) = sets.get_mut(&shard.set) else {
+            continue;
+        };
         set.shards += 1;
         set.moving += u32::from(shard.is_moving() || state.awaits_placement(&shard.set));
         let mut is_led = false;
@@ -127,10 +141,14 @@ impl ApiState {
         caller: &Caller,
         request: ListShards,
     ) -> Result<ShardList, ApiError> {
-        let on = request.shard.as_ref().or(request.set.as_ref());
-        let on = on.map_or("", GroupName::as_str);
+        let set = request.set.as_ref().map(|it| format!("{it}/"));
+        let on = request
+            .shard
+            .as_ref()
+            .map(GroupName::as_str)
+            .or(set.as_deref());
         let version = self
-            .read(caller, request.freshness, Action::View, Some(on))
+            .read(caller, request.freshness, Action::View, on)
             .await?;
         let state = &version.state;
         if let Some(name) = &request.shard {
@@ -142,17 +160,28 @@ impl ApiState {
             });
         }
         let _seat = self.admit_list(caller).await?;
-        let (sets, hosts) = overview(state);
+        let (sets, hosts) = overview(state, caller);
         let mut shards = Vec::new();
         if let Some(set) = &request.set {
             let all = state.shards().filter(|(_, shard)| shard.set == *set);
             shards.extend(all.map(|(name, shard)| view(state, name, shard)));
             shards.sort_by_key(|shard| shard.slots.from);
         }
+        if let Some(order) = &request.preview {
+            allow(
+                state,
+                &caller.principal,
+                Action::View,
+                Some(&state.order_scope(order)),
+            )?;
+        }
         let preview = request.preview.map(|order| state.preview_shards(&order));
         let preview = preview.transpose();
         let preview = preview.map_err(|rejection| refusal::of_rejection(&rejection))?;
-        let preview = preview.unwrap_or_default();
+        let mut preview = preview.unwrap_or_default();
+        preview
+            .moves
+            .retain(|it| may_view(state, &caller.principal, it.shard.as_str()));
         Ok(ShardList {
             revision: state.revision(),
             sets,
@@ -168,9 +197,9 @@ impl ApiState {
         caller: &Caller,
         request: PageShards,
     ) -> Result<ShardPage, ApiError> {
-        let on = Some(request.set.as_ref().map_or("", GroupName::as_str));
+        let on = request.set.as_ref().map(|it| format!("{it}/"));
         let version = self
-            .read(caller, request.freshness, Action::View, on)
+            .read(caller, request.freshness, Action::View, on.as_deref())
             .await?;
         let state = &version.state;
         let _seat = self.admit_list(caller).await?;
@@ -179,7 +208,8 @@ impl ApiState {
             for (set, it) in state.shard_health(version.cluster_time_now()) {
                 let health =
                     SetHealth::new(set.clone(), it.leaderless, it.under_replicated, it.stuck);
-                page.health.push(health);
+                page.health
+                    .extend(may_view_set(state, caller, set).then_some(health));
             }
             return Ok(page);
         };

@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 use quorate_consensus::{Pace, PeerState, Role};
 use quorate_coord::{PendingKind, State};
 use quorate_replica::Status;
-use quorate_types::{GroupName, NodeAdmission, Phase};
+use quorate_types::{GroupName, NodeAdmission, Phase, Principal};
 use quorate_wire::api::{self, ApiError, ApiErrorKind};
 
 use super::ApiState;
 use super::approvals::recent_overrides;
 use super::members::{members_of, shape_of};
+use crate::access::may_view;
 use crate::config::TimingConfig;
 use crate::upkeep;
 use crate::witness::too_far_behind;
@@ -29,11 +30,13 @@ struct Pending {
 }
 
 impl Pending {
-    fn of(state: &State) -> Self {
+    fn of(state: &State, caller: &Principal) -> Self {
         let mut found = Self::default();
         for group in state.groups() {
+            let is_visible = || may_view(state, caller, group.key.name.as_str());
             let pending = group.pending.as_ref();
-            if pending.is_some_and(|pending| pending.kind == PendingKind::Transfer) {
+            if pending.is_some_and(|pending| pending.kind == PendingKind::Transfer) && is_visible()
+            {
                 found.transfers_total += 1;
                 if found.transfers.len() < NAMES_MAX {
                     found.transfers.push(group.key.name.clone());
@@ -41,7 +44,7 @@ impl Pending {
             }
             let tenure = group.tenure.as_ref();
             let is_newer = tenure.is_some_and(|tenure| group.spec_revision.0 > tenure.token.0);
-            if is_newer && found.specs.len() < NAMES_MAX {
+            if is_newer && found.specs.len() < NAMES_MAX && is_visible() {
                 found.specs.push(group.key.name.clone());
             }
         }
@@ -61,14 +64,14 @@ impl ApiState {
         })
     }
 
-    pub(crate) async fn status(&self) -> Result<api::ServerStatus, ApiError> {
+    pub(crate) async fn status(&self, caller: &Principal) -> Result<api::ServerStatus, ApiError> {
         let status = self.replica_status().await?;
         let version = self.publisher.version();
         let state = &version.state;
         let now = crate::clock::now();
         let phases = Phase::ALL.map(|phase| (phase, state.group_count_in(phase) as u64));
         // With a million groups this takes long, so other tasks of this thread move to another one.
-        let pending = tokio::task::block_in_place(|| Pending::of(state));
+        let pending = tokio::task::block_in_place(|| Pending::of(state, caller));
         let closed = state
             .nodes()
             .filter(|node| node.admission != NodeAdmission::Open);
@@ -149,7 +152,7 @@ impl ApiState {
                 .filter_map(|port| upkeep::left(port))
                 .map(|left| left.as_secs())
                 .min(),
-            overrides: recent_overrides(state, crate::clock::wall()),
+            overrides: recent_overrides(state, caller, crate::clock::wall()),
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
         })
     }

@@ -134,6 +134,11 @@ fn of_planner(fault: PlannerFault) -> Warning {
     )
 }
 
+pub(super) fn of_audit_damage() -> Warning {
+    let message = "its audit log is damaged or incomplete, and no other server has repaired it; see docs/record.md#damage";
+    Warning::new("audit_damaged", message.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;

@@ -94,6 +94,7 @@ async fn watch(
             let next = tokio::select! {
                 next = api.publisher.next(&mut place) => next,
                 _ = progress.tick() => {
+                    right.check(&api.publisher.version().state)?;
                     // The ring leaves out revisions that no stream needs to hear of.
                     if let (newest, end) = api.publisher.subscribe() && end == place {
                         delivered = newest.state.revision();

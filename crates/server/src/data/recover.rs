@@ -10,15 +10,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use quorate_consensus::{Body, Configuration, Entry, SnapshotMeta};
-use quorate_coord::{Command, Envelope, State, TTL_MS_MAX};
+use quorate_coord::{Command, Envelope, Event, State, TTL_MS_MAX};
 use quorate_replica::apply_configuration;
-use quorate_storage::{DataDir, LogOptions, StorageError};
+use quorate_storage::{DataDir, LogOptions, RecordFolder, RecordReader, StorageError};
 use quorate_types::{ClusterEpoch, ClusterId, LogIndex, ReplicaId};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::clock;
 use crate::data::boot::{self, BootError};
+use crate::data::rescued_log::RescuedLog;
 use crate::data::saved::{LOCK_TTL_MAX, Saved, SavedError, SavedSummary};
 use crate::entry_label::EntryLabel;
 
@@ -83,6 +84,8 @@ pub struct Rescued {
     pub client_addresses: Vec<String>,
     /// The entries that were left out.
     pub dropped: Option<Dropped>,
+    /// The audit log up to the same entry, if it has items.
+    pub audit_log: Option<RescuedLog>,
     saved: Saved,
     /// Kept locked, so that nobody starts the member meanwhile.
     data_dir: DataDir,
@@ -129,10 +132,22 @@ impl Rescued {
             None => Vec::new(),
         };
         let dropped = Dropped::of(&tail);
+        let (sealed, mut items) = (state.record_tree().clone(), Vec::new());
         for entry in &entries {
-            catch_unwind(AssertUnwindSafe(|| apply(entry, &mut meta, &mut state)))
+            let events = catch_unwind(AssertUnwindSafe(|| apply(entry, &mut meta, &mut state)))
                 .map_err(|_| BootError::ApplyPanicked(EntryLabel::of(entry)))?;
+            items.extend(events.into_iter().filter_map(|event| match event {
+                Event::Recorded { item, .. } => Some(item.to_vec()),
+                _ => None,
+            }));
         }
+        let files = RecordReader {
+            folder: RecordFolder::of(path),
+            tree: sealed,
+        };
+        let audit_log = (state.record_tree().size() > 0)
+            .then(|| RescuedLog::new(&data_dir, &state, files, items))
+            .transpose()?;
         if let Some(dropped) = &dropped {
             // Another server may have applied these entries, and told their sessions to lead.
             state.delay_granting(dropped.ttl_ms_longest);
@@ -153,6 +168,7 @@ impl Rescued {
             summary: saved.summary(),
             client_addresses,
             dropped,
+            audit_log,
             saved,
             data_dir,
         })
@@ -216,17 +232,19 @@ fn split_off(
     Ok(entries.split_off(at.ok_or(BootError::EntryBeyondLog { index, last })?))
 }
 
-fn apply(entry: &Entry<Envelope>, meta: &mut SnapshotMeta, state: &mut State) {
+fn apply(entry: &Entry<Envelope>, meta: &mut SnapshotMeta, state: &mut State) -> Vec<Event> {
+    let mut events = Vec::new();
     match &entry.body {
         Body::OwnTerm => state.note_applied(entry.index, entry.term),
         Body::Configuration(configuration) => {
-            apply_configuration(state, entry, configuration, &mut Vec::new());
+            apply_configuration(state, entry, configuration, &mut events);
             meta.configuration = Configuration::clone(configuration);
         }
         Body::Command(envelope) => {
             // Nobody waits for the outcome.
-            let _ = state.apply(entry.index, entry.term, envelope, &mut Vec::new());
+            let _ = state.apply(entry.index, entry.term, envelope, &mut events);
         }
     }
     meta.last = entry.position();
+    events
 }

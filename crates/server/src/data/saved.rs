@@ -14,7 +14,8 @@ use quorate_codec::CodecError;
 use quorate_consensus::{LogPosition, SnapshotMeta};
 use quorate_coord::{RESTORE_RAISE, Restore, State};
 use quorate_storage::{
-    BackupError, DataDir, Identity, LogOptions, LogStore, StorageError, Vote, unpack_backup,
+    BackupError, DataDir, Identity, LogOptions, LogStore, RecordFiles, RecordFolder, StorageError,
+    Vote, unpack_backup,
 };
 use quorate_types::{ClusterEpoch, ClusterId};
 
@@ -205,6 +206,12 @@ impl Saved {
         }
     }
 
+    /// How many items the audit log had. A snapshot has none of them, only their root.
+    #[must_use]
+    pub fn audit_items(&self) -> u64 {
+        self.state.record_tree().size()
+    }
+
     /// The TTLs of the sessions without a node. Any of them may have taken a lock since.
     pub fn lease_ttls(&self) -> impl Iterator<Item = Duration> {
         let leases = self.state.sessions().filter(|it| it.node.is_none());
@@ -252,6 +259,7 @@ impl Saved {
             drift: config.drift,
         };
         let mut state = self.state;
+        let old_log = state.record_tree().clone();
         while epoch_of(&state) < epoch {
             state = state.restored(&restore);
         }
@@ -263,14 +271,21 @@ impl Saved {
             waits,
         };
         let unfinished = Unfinished::begin(path)?;
+        let first_item = (old_log.size() > 0).then(|| state.record_restore(&old_log));
         write(&unfinished.aside(), config, epoch, &state)?;
+        let mut audit_log = RecordFiles::open(RecordFolder::of(&unfinished.aside()), 0)?;
+        audit_log.begin_file()?;
+        first_item
+            .iter()
+            .try_for_each(|it| audit_log.append(0, it))?;
+        audit_log.sync()?;
         unfinished.finish()?;
         Ok(restored)
     }
 }
 
 /// The parts of a data directory. The identity comes last: without it, no server starts there.
-const PARTS: [&str; 4] = ["log", "snapshots", ORIGIN, "identity"];
+const PARTS: [&str; 5] = ["log", "snapshots", "record", ORIGIN, "identity"];
 
 /// The file with the digest of the restored state, which members compare when they connect.
 const ORIGIN: &str = "origin";
@@ -304,7 +319,19 @@ impl<'a> Unfinished<'a> {
             was_there: path.exists(),
             is_whole: false,
         };
+        let missing = path
+            .ancestors()
+            .take_while(|it| !it.as_os_str().is_empty() && !it.exists());
+        let outermost = missing
+            .last()
+            .filter(|_| rustix::process::geteuid().is_root());
         std::fs::create_dir_all(path).map_err(failed("create", path))?;
+        if let Some(new) = outermost
+            && let Ok(owner) = new.join("..").metadata()
+            && owner.uid() != 0
+        {
+            hand_over(new, &owner).map_err(failed("change the owner of", new))?;
+        }
         match std::fs::remove_dir_all(unfinished.aside()) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(failed("remove", &unfinished.aside())(error))
@@ -354,7 +381,7 @@ impl Drop for Unfinished<'_> {
         for file in ["identity", ORIGIN] {
             let _ = std::fs::remove_file(self.path.join(file));
         }
-        for part in ["log", "snapshots", RESTORING] {
+        for part in ["log", "snapshots", "record", RESTORING] {
             let _ = std::fs::remove_dir_all(self.path.join(part));
         }
         if !self.was_there {

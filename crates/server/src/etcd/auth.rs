@@ -176,6 +176,14 @@ impl Auth for Etcd {
         };
         if !self.passwords.matches(&name, password, stored).await? {
             tracing::info!(user = name, "a user failed to authenticate");
+            // An unknown name may be a password in the wrong field.
+            let user = auth
+                .user(&name)
+                .and_then(|_| quorate_types::Principal::new(&name).ok());
+            self.api.note_denied(
+                &user.unwrap_or_else(crate::tls::anonymous),
+                "a login with a wrong name or password",
+            );
             return Err(failed());
         }
         let ttl = self.passwords.token_ttl();

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::{FutureExt, stream};
 use quorate_consensus::{Configuration, LogPosition, SnapshotMeta};
 use quorate_storage::BackupWriter;
+use quorate_types::Principal;
 use quorate_wire::etcd::etcdserverpb as pb;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
@@ -71,6 +72,19 @@ impl Etcd {
     ) -> Result<impl Stream<Item = Chunk> + use<>, Status> {
         let permit = RUNNING.acquire().await;
         let version = self.read(caller, false).await?;
+        let user = caller
+            .user
+            .as_ref()
+            .and_then(|it| Principal::new(&it.user).ok());
+        if !self
+            .api
+            .record_download(&version.state, user.unwrap_or(caller.principal.clone()))
+            .await
+        {
+            return Err(Status::unavailable(
+                "quorate: the download could not be recorded in the audit log; try again",
+            ));
+        }
         let header = self.header(version.state.kv().revision());
         let (index, term) = version.state.applied();
         let meta = SnapshotMeta {

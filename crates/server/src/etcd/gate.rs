@@ -74,11 +74,11 @@ impl Gate {
             return access::refusal_as_etcd(&refused).into_http();
         }
         caller::catch_up(&self.etcd.api, &mut request).await;
-        if self.etcd.api.publisher.version().state.is_guarded()
-            && let Err(refused) = access::admit(&self.etcd.api, &mut request).await
-        {
+        let is_guarded = self.etcd.api.publisher.version().state.is_guarded();
+        if is_guarded && let Err(refused) = access::admit(&self.etcd.api, &mut request).await {
             return access::refusal_as_etcd(&refused).into_http();
         }
+        let admitted = is_guarded.then(|| access::Admitted::of(&request));
         let needs_leader = led::is_required(request.headers());
         if needs_leader && self.etcd.api.contact.check(NO_LEADER_TIME).is_err() {
             return led::refusal().into_http();
@@ -92,6 +92,9 @@ impl Gate {
             },
             None => serve(request).await,
         };
+        if let Some(admitted) = admitted {
+            admitted.note(&self.etcd.api, &response);
+        }
         let response = answers::finish(response);
         match needs_leader {
             true => led::end_without_leader(response, Arc::clone(&self.etcd.api)),

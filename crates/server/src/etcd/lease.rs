@@ -85,6 +85,12 @@ impl Etcd {
             let Some(session) = self.session(caller, id).await? else {
                 return Ok(0);
             };
+            if self.api.publisher.version().state.is_ownerless(session) {
+                let (api, user) = (self.api.clone(), caller.principal.clone());
+                let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
+                // The keep-alive does not wait for the log. If this fails, the next one tries again.
+                tokio::spawn(async move { api.propose_as(user, adopt).await });
+            }
             let call = Call::KeepAlive { session, seq: 0 };
             match self.api.calls.call(call).await {
                 Answer::KeptAlive { ttl_ms, .. } => return Ok(seconds(ttl_ms)),

@@ -144,9 +144,17 @@ impl Etcd {
     fn may_watch(&self, context: &Request<()>, range: &KeyRange) -> Result<(), Status> {
         let caller = self.caller(context)?;
         let version = self.api.publisher.version();
-        caller.check(version.state.auth(), |auth, user| {
+        let checked = caller.check(version.state.auth(), |auth, user| {
             auth.check_range(user, range)
-        })
+        });
+        if version.state.is_guarded()
+            && checked
+                .as_ref()
+                .is_err_and(|it| it.code() == Code::PermissionDenied)
+        {
+            self.api.note_denied(&caller.principal, "a watch of keys");
+        }
+        checked
     }
 
     /// Makes periodic progress notices due.

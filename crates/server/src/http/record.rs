@@ -89,11 +89,12 @@ async fn tile(State(api): State<Arc<ApiState>>, Path(tile): Path<String>) -> Res
         return (StatusCode::BAD_REQUEST, message).into_response();
     };
     match api.hashes(level, from, width).await {
-        Some(hashes) => {
+        Err(error) => refused(&error),
+        Ok(Some(hashes)) => {
             let kind = HeaderValue::from_static("application/octet-stream");
             ([(header::CONTENT_TYPE, kind)], hashes).into_response()
         }
-        None => (StatusCode::NOT_FOUND, "the tree has no such tile\n").into_response(),
+        Ok(None) => (StatusCode::NOT_FOUND, "the tree has no such tile\n").into_response(),
     }
 }
 

@@ -27,7 +27,7 @@ use super::stream::{Stream, adopt};
 use super::{Peers, lane_name};
 use crate::membership::{FAREWELL, Known};
 use crate::metrics::Metrics;
-use crate::record::Exchange;
+use crate::record::exchange::Exchange;
 use crate::threads::inbox::Inbox;
 use crate::tls::{Names, Port};
 

@@ -1,15 +1,14 @@
 //! The thread that writes the record's items to files, after they were applied. Commits never wait
 //! for it; only saving a snapshot does, so that a restart makes every missing item again.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::JoinHandle;
 
 use quorate_coord::{Event, State};
 use quorate_replica::Published;
-use quorate_storage::{RecordFiles, StorageError};
-use tokio::sync::watch;
+use quorate_storage::{RecordFiles, RecordFolder, StorageError};
+use tokio::sync::{oneshot, watch};
 
 use crate::stop::{Stop, StopReason};
 
@@ -17,8 +16,8 @@ enum Work {
     Add(u64, Arc<[u8]>),
     /// Another server's snapshot replaced the state, which has so many items.
     Skip(u64),
-    /// Write the next item into a new file.
-    BeginFile,
+    /// Begin a new file, and then drop the sender.
+    BeginFile(oneshot::Sender<()>),
     /// Say when so many items are durable.
     Sync(u64, SyncSender<()>),
     /// No more items come.
@@ -34,7 +33,7 @@ pub(crate) struct Feed(Recorder);
 
 /// Starts the thread. The receiver tells how many items can be read.
 pub(crate) fn spawn(
-    folder: PathBuf,
+    folder: RecordFolder,
     state: &State,
     stop: Stop,
 ) -> std::io::Result<(Feed, watch::Receiver<u64>, JoinHandle<()>)> {
@@ -53,7 +52,7 @@ pub(crate) fn spawn(
 }
 
 fn run(
-    folder: PathBuf,
+    folder: RecordFolder,
     size: u64,
     work: &Receiver<Work>,
     written: &watch::Sender<u64>,
@@ -66,7 +65,12 @@ fn run(
         match next {
             Work::Add(number, item) => files.append(number, &item)?,
             Work::Skip(size) => files.skip_to(size),
-            Work::BeginFile => files.begin_next(),
+            Work::BeginFile(_done) => {
+                files.sync()?;
+                if let Err(error) = files.begin_file() {
+                    tracing::error!(%error, "cannot begin a file of the audit log");
+                }
+            }
             Work::Sync(size, done) => waiting.push((size, done)),
             Work::End => is_ended = true,
         }
@@ -111,9 +115,11 @@ impl Feed {
 }
 
 impl Recorder {
-    /// Has the next item written into a new file, because others took over the end of this one.
-    pub(crate) fn begin_file(&self) {
-        drop(self.0.send(Work::BeginFile)); // the server may be stopping
+    /// Closes the last file, so that it can be repaired.
+    pub(crate) async fn begin_file(&self) {
+        let (done, begun) = oneshot::channel();
+        drop(self.0.send(Work::BeginFile(done))); // the server may be stopping
+        drop(begun.await);
     }
 
     /// Waits until all items of a state are durable. False if the server stops before.

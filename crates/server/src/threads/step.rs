@@ -115,6 +115,12 @@ impl StepThread {
         let watched = Arc::clone(&self.hands.reach.watched);
         watched.run_queue.get_or_init(RunQueue::of_this_thread);
         let mut out = Vec::new();
+        if self
+            .step(Input::WallClock(clock::wall()), &mut out)
+            .is_break()
+        {
+            return;
+        }
         let mut log_left = 0;
         loop {
             let wait = if log_left > 0 {
@@ -178,6 +184,7 @@ impl StepThread {
         }
         if clock::now() >= self.replica.deadline() {
             self.step(Input::Tick, out)?;
+            self.step(Input::WallClock(clock::wall()), out)?;
         }
         // Once for the whole round: each version costs copies of what the next entries change.
         self.replica.publish(out);

@@ -253,6 +253,7 @@ impl Step<'_> {
             | Command::Operations(_)
             | Command::Overload(_)
             | Command::Divergences(_)
+            | Command::Audit(_)
             | Command::Names(_) => None,
             Command::CreateShards { set, count, .. } => {
                 let shards = after.shards().filter(|(_, shard)| shard.set == *set);

@@ -5,7 +5,7 @@ use quorate_types::{FencingToken, ReplicaId};
 
 use super::{Decoded, freshness, freshness_to, group_name};
 use crate::ProofKeys;
-use crate::api::{ApiError, ListKeys, ProveTenure, SignedProof};
+use crate::api::{ApiError, KeyHistory, ListKeys, ProveTenure, SignedProof};
 use crate::proto;
 
 impl TryFrom<proto::ProveTenureRequest> for ProveTenure {
@@ -80,6 +80,22 @@ impl From<ProofKeys> for proto::ListKeysReply {
         Self {
             issuer: keys.issuer,
             keys: keys.keys.into_iter().map(key).collect(),
+        }
+    }
+}
+
+impl TryFrom<proto::ListKeyHistoryReply> for KeyHistory {
+    type Error = ApiError;
+    fn try_from(reply: proto::ListKeyHistoryReply) -> Decoded<Self> {
+        Self::decode(&reply.history)
+            .ok_or_else(|| ApiError::invalid("the history of keys is damaged"))
+    }
+}
+
+impl From<KeyHistory> for proto::ListKeyHistoryReply {
+    fn from(history: KeyHistory) -> Self {
+        Self {
+            history: history.encode(),
         }
     }
 }

@@ -2488,6 +2488,11 @@ pub struct ListKeysReply {
     pub keys: ::prost::alloc::vec::Vec<MemberKey>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListKeyHistoryReply {
+    #[prost(bytes = "vec", tag = "1")]
+    pub history: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberKey {
     #[prost(uint64, tag = "1")]
     pub member: u64,
@@ -3703,6 +3708,31 @@ pub mod quorate_client {
                 .insert(GrpcMethod::new("quorate.v1.Quorate", "ListKeys"));
             self.inner.unary(req, path, codec).await
         }
+        /// All keys that the servers have had, with their endorsements. Since 0.3.0.
+        pub async fn list_key_history(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListKeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListKeyHistoryReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ListKeyHistory",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ListKeyHistory"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Reads the record of who led what, when and why.
         pub async fn read_record(
             &mut self,
@@ -4696,6 +4726,14 @@ pub mod quorate_server {
             &self,
             request: tonic::Request<super::ListKeysRequest>,
         ) -> std::result::Result<tonic::Response<super::ListKeysReply>, tonic::Status>;
+        /// All keys that the servers have had, with their endorsements. Since 0.3.0.
+        async fn list_key_history(
+            &self,
+            request: tonic::Request<super::ListKeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListKeyHistoryReply>,
+            tonic::Status,
+        >;
         /// Reads the record of who led what, when and why.
         async fn read_record(
             &self,
@@ -6083,6 +6121,49 @@ pub mod quorate_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListKeysSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ListKeyHistory" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListKeyHistorySvc<T: Quorate>(pub Arc<T>);
+                    impl<T: Quorate> tonic::server::UnaryService<super::ListKeysRequest>
+                    for ListKeyHistorySvc<T> {
+                        type Response = super::ListKeyHistoryReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListKeysRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::list_key_history(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListKeyHistorySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -6,15 +6,16 @@ use quorate_types::{Cause, Principal};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
+use super::facts::Facts;
 use crate::commands::approvals;
 
 /// One change.
 #[derive(Debug, Serialize)]
 pub(crate) struct Line {
     /// The number of its item.
-    number: u64,
+    pub(super) number: u64,
     /// When, in Unix milliseconds.
-    at_ms: u64,
+    pub(super) at_ms: u64,
     /// Who ordered it.
     by: String,
     what: String,
@@ -23,6 +24,8 @@ pub(crate) struct Line {
     on: Vec<Subject>,
     #[serde(skip_serializing_if = "Option::is_none")]
     trace: Option<String>,
+    #[serde(flatten)]
+    pub(super) facts: Facts,
 }
 
 /// Each as an object such as `{"group": "orders/1"}`.
@@ -104,7 +107,8 @@ pub(super) fn lines(number: u64, item: &Item) -> Result<Vec<Line>, ItemError> {
 }
 
 fn lines_with(number: u64, item: &Item, show: fn(&Text) -> String) -> Result<Vec<Line>, ItemError> {
-    let line = |what: String| Line {
+    let line_of = |facts: Facts, what: String| Line {
+        facts,
         number,
         at_ms: item.at.0,
         by: item.by.to_string(),
@@ -114,6 +118,7 @@ fn lines_with(number: u64, item: &Item, show: fn(&Text) -> String) -> Result<Vec
     };
     let mut lines = Vec::new();
     for change in &item.changes {
+        let line = |what: String| line_of(Facts::of(item, change), what);
         match change {
             Change::Ordered {
                 what,
@@ -170,7 +175,7 @@ fn lines_with(number: u64, item: &Item, show: fn(&Text) -> String) -> Result<Vec
                     let node = found.node.clone().map(Subject::Node);
                     Line {
                         on: [group].into_iter().chain(node).collect(),
-                        ..line(moved(found))
+                        ..line_of(Facts::of_move(found), moved(found))
                     }
                 }));
             }

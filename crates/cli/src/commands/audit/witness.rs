@@ -1,128 +1,157 @@
-//! Watches from outside that the servers only ever add to the record.
+//! Watches from outside that the servers only ever add to the audit log.
 
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_client::ProofKeys;
+use quorate_client::Client;
 use quorate_client::api::ProvenRecord;
 use quorate_record::{Checkpoint, continues};
 
-use super::evidence::signed;
-use crate::commands::proof::keys_from;
+use super::keys::{Trust, fetch_history, parse_checkpoint};
+use super::query::summary;
+use crate::commands::snapshot::Aside;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
-use crate::output;
+use crate::{input, output};
 
-/// The newest checkpoint that was seen, as it was signed.
-struct Seen {
-    note: String,
-    checkpoint: Checkpoint,
+/// How long the other servers may take to vouch for a new key.
+const ENDORSEMENT_TIME: Duration = Duration::from_secs(3);
+
+/// A server's newest checkpoint, and whether its log begins with an earlier one's.
+pub(super) async fn continuation(
+    client: &Client,
+    earlier: Option<&Checkpoint>,
+) -> anyhow::Result<(String, bool)> {
+    let log = summary(client).await?;
+    let Some(earlier) = earlier else {
+        return Ok((log.checkpoint, true));
+    };
+    let (note, proof) = match (1..=log.size).contains(&earlier.size) {
+        true => client
+            .prove_record(ProvenRecord::Continues(earlier.size))
+            .await
+            .map(|it| (it.checkpoint, it.hashes))?,
+        false => (log.checkpoint, Vec::new()),
+    };
+    let later = parse_checkpoint(&note)?;
+    let is_continued = earlier.size == 0
+        || continues(
+            &proof,
+            (earlier.size, earlier.root),
+            (later.size, later.root),
+        );
+    Ok((note, is_continued && earlier.origin == later.origin))
 }
 
-/// Compares each server's record with the newest that was seen, once or again and again.
+struct Witness<'a> {
+    file: &'a Path,
+    /// From `--keys`.
+    trust: Option<Trust>,
+    /// The newest checkpoint. Its key may be gone, so only the proofs of later ones confirm it.
+    seen: Option<Checkpoint>,
+}
+
+/// Compares each server's log with the newest that was seen, once or again and again.
 pub(super) async fn follow(
     context: &Context,
     file: &Path,
     every: Option<Duration>,
     keys: Option<&Path>,
 ) -> anyhow::Result<u8> {
-    let mut seen = None;
+    let mut witness = Witness {
+        file,
+        trust: keys.map(Trust::read).transpose()?,
+        seen: load(file)?,
+    };
     loop {
-        let trusted = keys_from(keys, context).await;
-        let looked = match trusted {
-            Ok(trusted) => look(context, file, &trusted, &mut seen).await,
-            Err(error) => Err(error),
-        };
-        match (looked, every) {
-            (Ok(sentence), _) => output::line(sentence)?,
-            (Err(error), Some(_)) if is_passing(&error) => eprintln!("note: {error}: trying again"),
-            (Err(error), _) => return Err(error),
+        let (mut checked, mut unreachable) = (0, None);
+        for endpoint in context.endpoints() {
+            match witness
+                .check(
+                    &context.client_of(std::slice::from_ref(endpoint))?,
+                    endpoint,
+                )
+                .await
+            {
+                Ok(()) => checked += 1,
+                // A server that cannot be asked proves nothing, and must not hide the others.
+                Err(error) if error.is::<quorate_client::Error>() => {
+                    output::note(format!("note: {endpoint} was not checked: {error:#}"));
+                    unreachable = Some(error);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if let Some(seen) = witness.seen.as_ref().filter(|_| checked > 0) {
+            let all = context.endpoints().len();
+            output::line(format!(
+                "{} items, and nothing before them was changed; checked {checked} of {all} servers",
+                seen.size
+            ))?;
         }
         match every {
             Some(every) => tokio::time::sleep(every).await,
-            None => return Ok(0),
+            None => return unreachable.filter(|_| checked == 0).map_or(Ok(0), Err),
         }
     }
 }
 
-/// Whether the servers could not be asked, which proves nothing.
-fn is_passing(error: &anyhow::Error) -> bool {
-    error.is::<quorate_client::Error>()
-}
-
-fn load(file: &Path, keys: &ProofKeys) -> anyhow::Result<Option<Seen>> {
+fn load(file: &Path) -> Result<Option<Checkpoint>, Failure> {
     let unusable = |why: String| Failure::usage(format!("read `{}`: {why}", file.display()));
-    let note = match std::fs::read_to_string(file) {
-        Ok(note) => note,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(unusable(error.to_string()).into()),
-    };
-    let (checkpoint, _) = signed(&note, keys).map_err(|error| unusable(error.to_string()))?;
-    Ok(Some(Seen { note, checkpoint }))
+    match input::read_text(file) {
+        Ok(note) => Checkpoint::parse(&note)
+            .map(Some)
+            .map_err(|it| unusable(it.to_string())),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(unusable(error.to_string())),
+    }
 }
 
-async fn look(
-    context: &Context,
-    file: &Path,
-    keys: &ProofKeys,
-    seen: &mut Option<Seen>,
-) -> anyhow::Result<String> {
-    if seen.is_none() {
-        *seen = load(file, keys)?;
-    }
-    for endpoint in context.endpoints() {
-        let client = context.client_of(std::slice::from_ref(endpoint))?;
-        let (note, proof) = match seen.as_ref().filter(|seen| seen.checkpoint.size > 0) {
-            Some(seen) => {
-                let size = seen.checkpoint.size;
-                let current = client.read_record(u64::MAX, 1, None).await?;
-                if current.size < size {
-                    (current.checkpoint, Vec::new())
-                } else {
-                    let proof = client.prove_record(ProvenRecord::Continues(size)).await?;
-                    (proof.checkpoint, proof.hashes)
-                }
-            }
-            None => {
-                let current = client.read_record(u64::MAX, 1, None).await?;
-                (current.checkpoint, Vec::new())
-            }
-        };
-        let (checkpoint, _) = signed(&note, keys)?;
-        if let Some(Seen {
-            note: before,
-            checkpoint: earlier,
-        }) = seen
-        {
-            let (old, new) = (
-                (earlier.size, earlier.root),
-                (checkpoint.size, checkpoint.root),
+impl Witness<'_> {
+    async fn check(&mut self, client: &Client, endpoint: &str) -> anyhow::Result<()> {
+        let (note, is_continued) = continuation(client, self.seen.as_ref()).await?;
+        if !is_continued {
+            let message = format!(
+                "the audit log of {endpoint} does not continue the one in `{}`: it was rewritten, or the cluster was restored. Its checkpoint is:\n{note}",
+                self.file.display()
             );
-            let is_continued = earlier.size == 0 || continues(&proof, old, new);
-            if earlier.origin != checkpoint.origin || !is_continued {
-                let message = format!(
-                    "the record of {endpoint} does not continue the one that was seen before: \
-                     it was rewritten.\nBefore:\n{before}\nThere:\n{note}"
-                );
-                return Err(Failure::new(Code::Failed, message).into());
-            }
+            let hint = "a restore is the first item in `quorate audit elections`; then keep this file, and begin a new one";
+            return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
         }
-        let is_newer = seen
+        if self.check_signer(client, &note).await.is_err() {
+            tokio::time::sleep(ENDORSEMENT_TIME).await;
+            self.check_signer(client, &note).await?;
+        }
+        let checkpoint = parse_checkpoint(&note)?;
+        if self
+            .seen
             .as_ref()
-            .is_none_or(|seen| checkpoint.size > seen.checkpoint.size);
-        if is_newer {
-            save(file, &note)?;
-            *seen = Some(Seen { note, checkpoint });
+            .is_none_or(|seen| checkpoint.size > seen.size)
+        {
+            let saved = Aside::create(self.file).and_then(|mut aside| {
+                aside.out.write_all(note.as_bytes())?;
+                aside.keep()
+            });
+            saved.map_err(|it| Failure::usage(format!("write `{}`: {it}", self.file.display())))?;
+            self.seen = Some(checkpoint);
         }
+        Ok(())
     }
-    let size = seen.as_ref().map_or(0, |seen| seen.checkpoint.size);
-    Ok(format!("{size} items, and nothing before them was changed"))
-}
 
-/// Replaces the file at once, so that a crash leaves the old one or the new one.
-fn save(file: &Path, note: &str) -> anyhow::Result<()> {
-    let new = file.with_added_extension("new");
-    let written = std::fs::write(&new, note).and_then(|()| std::fs::rename(&new, file));
-    written.map_err(|error| Failure::usage(format!("write `{}`: {error}", file.display())).into())
+    async fn check_signer(&mut self, client: &Client, note: &str) -> anyhow::Result<()> {
+        let signer = match &mut self.trust {
+            Some(trust) => {
+                trust.extend(&fetch_history(client).await?);
+                trust.signer(note)?
+            }
+            None => Trust::fetch(client).await?.signer(note)?,
+        };
+        let message = format!(
+            "a server signs with a retired key of server {}",
+            signer.member
+        );
+        anyhow::ensure!(!signer.is_retired, Failure::new(Code::Conflict, message));
+        Ok(())
+    }
 }

@@ -33,10 +33,10 @@ impl Positions {
         tokio::spawn(async move {
             // Without an answer this node does not count, and the next round asks again.
             if let Err(error) = this.report(&leadership, is_poll).await {
-                eprintln!(
+                crate::output::note(format!(
                     "note: no position for group `{}`: {error:#}",
                     leadership.group()
-                );
+                ));
             }
         });
     }

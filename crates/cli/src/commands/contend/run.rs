@@ -181,7 +181,7 @@ impl Runs {
                     done.push((leadership.group().clone(), code));
                 }
                 Ok(_) => {}
-                Err(error) => eprintln!("note: {error:#}"),
+                Err(error) => crate::output::note(format!("note: {error:#}")),
             }
         }
         done

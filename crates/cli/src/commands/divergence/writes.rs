@@ -5,6 +5,7 @@ use std::path::Path;
 use quorate_client::divergence::{
     Divergence, Listing, Outcome, SNAPSHOT_FILE, TailReader, TailState, Verdict, Write,
 };
+use quorate_text::printable;
 use serde::Serialize;
 
 use crate::exit::{Code, Failure};
@@ -13,17 +14,8 @@ use crate::output::{self, Table};
 const ROWS_MAX: usize = 20;
 const COMMAND_CHARS_MAX: usize = 70;
 
-/// Escapes the characters that could act on a terminal.
-pub(super) fn printable(text: &str) -> String {
-    let escape = |it: char| match it {
-        '"' | '\'' | '\\' => it.to_string(),
-        _ => it.escape_debug().to_string(),
-    };
-    text.chars().map(escape).collect()
-}
-
 pub(super) fn open_directory(directory: &Path, listing: Listing) -> Result<TailReader, Failure> {
-    let shown = printable(&directory.to_string_lossy());
+    let shown = printable(&directory.to_string_lossy()).into_owned();
     if directory.join(SNAPSHOT_FILE).exists() {
         let message =
             format!("only a snapshot is saved: load `{shown}/{SNAPSHOT_FILE}` into a spare server");
@@ -92,11 +84,7 @@ pub(super) fn first_held(divergence: &Divergence, listing: Listing) -> String {
         } else {
             &verdict.reason
         };
-        table.row([
-            write.position.to_string(),
-            printable(&text),
-            printable(reason),
-        ]);
+        table.row([write.position.to_string(), text, reason.to_owned()]);
     }
     let more = held.saturating_sub(ROWS_MAX as u64);
     let more = (more > 0).then(|| format!("\nand {more} more"));

@@ -41,13 +41,8 @@ impl WatchArgs {
                 (Change::Synced { revision, .. }, false) => {
                     let states: Vec<String> = watching.follower().states().map(describe).collect();
                     let count = states.len();
-                    states
-                        .into_iter()
-                        .chain([format!(
-                            "-- {count} groups as of revision {revision}; changes follow"
-                        )])
-                        .collect::<Vec<_>>()
-                        .join("\n")
+                    output::lines(states)?;
+                    format!("-- {count} groups as of revision {revision}; changes follow")
                 }
                 (Change::Synced { revision, .. }, true) => {
                     for state in watching.follower().states() {
@@ -73,7 +68,11 @@ impl WatchArgs {
                 (Change::Deleted(state), true) => serde_json::to_string(&Line::Deleted(state))?,
                 (Change::Resync(reason), true) => serde_json::to_string(&Line::Resync { reason })?,
             };
-            output::line(text)?;
+            output::line(if json {
+                output::escape_json(&text)
+            } else {
+                text
+            })?;
         }
     }
 }
@@ -262,7 +261,9 @@ impl TransferArgs {
         }
         verify(&moved.to).await?;
         if moved.from.as_ref() == Some(&moved.to) {
-            eprintln!("note: the same node leads again; `quorate why {name}` shows the reason");
+            output::note(format!(
+                "note: the same node leads again; `quorate why {name}` shows the reason"
+            ));
         }
         let from = moved
             .from

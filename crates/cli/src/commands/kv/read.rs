@@ -133,7 +133,10 @@ impl GetArgs {
         }
         if found.more && context.format() == Format::Table {
             let all = count_of(found.count, "key");
-            eprintln!("note: {} of {all}, because of --limit", found.pairs.len());
+            output::note(format!(
+                "note: {} of {all}, because of --limit",
+                found.pairs.len()
+            ));
         }
         Ok(0)
     }

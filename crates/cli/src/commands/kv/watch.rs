@@ -137,22 +137,16 @@ impl Change {
     }
 
     fn sentence(&self) -> String {
-        let plain = |text: &str| -> String {
-            let shown = text.chars();
-            shown
-                .map(|c| if c.is_control() { '\u{fffd}' } else { c })
-                .collect()
-        };
-        let key = plain(&self.key.text);
+        let key = &self.key.text;
         let mut text = match &self.value {
-            Some(value) => format!("{} put {key} = {}", self.revision, plain(&value.text)),
+            Some(value) => format!("{} put {key} = {}", self.revision, value.text),
             None => format!("{} delete {key}", self.revision),
         };
         if let Some(lease) = &self.lease {
             text.push_str(&format!(" (lease {lease})"));
         }
         if let Some(value) = self.previous.as_ref().and_then(|pair| pair.value.as_ref()) {
-            text.push_str(&format!(" (was {})", plain(&value.text)));
+            text.push_str(&format!(" (was {})", value.text));
         }
         text
     }

@@ -76,9 +76,12 @@ impl DrainArgs {
             None => format!("{name} is drained: safe to stop"),
             Some(why) => format!("{name} is drained, but not safe to stop: {why}"),
         };
-        context.done(
+        context.done_lines(
             &drained,
-            &format!("{sentence}\nonce it is back: quorate member undrain {id}"),
+            [
+                sentence,
+                format!("once it is back: quorate member undrain {id}"),
+            ],
         )
     }
 

@@ -132,12 +132,12 @@ fn print(plan: &Plan, status: &ServerStatus) -> anyhow::Result<()> {
         None if status.leader.is_none() => "there is no leader now".to_owned(),
         None => "today's leader is not among these voters".to_owned(),
     };
-    output::line(format!(
-        "
-MAY LOSE: how many voters, whichever they are, can fail while a leader can commit / be elected.
-COMMIT: {leader}.
-LOST: how long writes stop if the first in line takes over - if the slowest voter does."
-    ))?;
+    output::lines([
+        "",
+        "MAY LOSE: how many voters, whichever they are, can fail while a leader can commit / be elected.",
+        &format!("COMMIT: {leader}."),
+        "LOST: how long writes stop if the first in line takes over - if the slowest voter does.",
+    ])?;
     if !plan.silent.is_empty() {
         let silent: Vec<String> = plan.silent.iter().map(|id| name(status, *id)).collect();
         output::line(format!(

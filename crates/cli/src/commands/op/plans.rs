@@ -202,10 +202,10 @@ fn warn<'a>(nodes: impl Iterator<Item = &'a NodeName>, what: &str, way_out: &str
         String::new()
     };
     if !nodes.is_empty() {
-        eprintln!(
+        crate::output::note(format!(
             "warning: {what}: {}{more}; {way_out}",
             nodes[..nodes.len().min(5)].join(", ")
-        );
+        ));
     }
 }
 

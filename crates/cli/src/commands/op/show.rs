@@ -32,19 +32,14 @@ pub(super) fn summary(operation: &OperationDetail) -> String {
         0 => String::new(),
         count => format!(", {count} of them skipped"),
     };
-    plain(&format!(
+    format!(
         "operation {} ({}) is {}{why}; {} of {} steps are over{skipped}",
         view.number,
         view.title,
         status(operation),
         view.steps_done,
         view.steps
-    ))
-}
-
-/// Text from a user or a command, without the characters that could move the cursor.
-pub(super) fn plain(text: &str) -> String {
-    text.replace(|c: char| c.is_control() && c != '\t', "\u{fffd}")
+    )
 }
 
 pub(super) async fn list(context: &Context) -> anyhow::Result<u8> {
@@ -104,7 +99,10 @@ pub(super) async fn agents(context: &Context, all: bool) -> anyhow::Result<u8> {
         table
     })?;
     if !away.is_empty() {
-        eprintln!("note: {} more are away; `--all` lists them", away.len());
+        output::note(format!(
+            "note: {} more are away; `--all` lists them",
+            away.len()
+        ));
     }
     Ok(0)
 }
@@ -188,9 +186,9 @@ fn table(steps: &[(usize, &StepDetail)]) -> Table {
 fn print_output(at: usize, step: &StepDetail) -> anyhow::Result<()> {
     for (name, text) in [("output", &step.stdout), ("error", &step.stderr)] {
         if !text.trim().is_empty() {
-            output::line(format!("\nstep {at}, the end of standard {name}:"))?;
+            output::paragraph(format!("step {at}, the end of standard {name}:"))?;
             for line in text.lines() {
-                output::line(format!("  {}", plain(line)))?;
+                output::line(format!("  {}", line.replace('\t', "    ")))?;
             }
         }
     }

@@ -186,7 +186,7 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
         // A file can be looked at without servers.
         match checked {
             Err(error) if error.is::<Failure>() => return Err(error),
-            Err(error) => eprintln!("warning: the plan is not checked: {error:#}"),
+            Err(error) => output::note(format!("warning: the plan is not checked: {error:#}")),
             Ok(_) => {}
         }
         return preview(context, &plan, &pacing);

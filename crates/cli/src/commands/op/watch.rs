@@ -8,7 +8,7 @@ use quorate_client::api::{OperationDetail, OperationStatus, StepDetail, StepStat
 use serde::Serialize;
 use tokio::time::sleep;
 
-use super::show::{plain, summary};
+use super::show::summary;
 use super::{find, words};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
@@ -72,7 +72,7 @@ pub(super) async fn run(context: &Context, number: OperationNumber) -> anyhow::R
                 continue;
             }
             match context.format() {
-                Format::Table => output::line(plain(&format!("step {at}: {news}")))?,
+                Format::Table => output::line(format!("step {at}: {news}"))?,
                 Format::Json => output::json_line(&Changed {
                     number: at,
                     step: &operation.each[at],

@@ -244,7 +244,7 @@ impl ImportArgs {
             wrong("it has no line `sentinel monitor NAME HOST PORT QUORUM`".into())
         })?;
         for name in &file.unsupported {
-            eprintln!("warning: `{name}` is not carried over");
+            output::note(format!("warning: `{name}` is not carried over"));
         }
         if file.has_password && file.option("requirepass").is_none() {
             eprintln!("warning: the port's password is not carried over; set `sentinel.password`");

@@ -171,8 +171,8 @@ fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
         ]);
     }
     output::table(&table)?;
-    output::line(format!(
-        "\nno failover loses a write that `WAIT {}` has confirmed",
+    output::paragraph(format!(
+        "no failover loses a write that `WAIT {}` has confirmed",
         report.wait_replicas
     ))?;
     if report.is_paused {

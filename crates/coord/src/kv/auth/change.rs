@@ -73,6 +73,13 @@ impl AuthStore {
         was_off
     }
 
+    /// Also for a user without a password, whom etcd's `ChangePassword` leaves without one.
+    pub(crate) fn set_password(&mut self, name: &str, password: &Secret) {
+        if let Ok(user) = self.user_mut(name) {
+            user.password = Some(password.clone());
+        }
+    }
+
     /// Turns authentication off, which voids all tokens.
     pub(crate) fn turn_off(&mut self) {
         self.token_key = None;

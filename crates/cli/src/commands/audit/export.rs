@@ -1,0 +1,197 @@
+//! Writes the audit log, or one item with its proof, to a file: a head, and a line for each item.
+
+use std::io::{BufWriter, Write};
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use quorate_client::Client;
+use quorate_client::api::ProvenRecord;
+use quorate_record::{Frontier, Hash, Item, KeyHistory, frontier_before, hash_of};
+use quorate_server::RescuedLog;
+use serde::{Deserialize, Serialize};
+
+use super::keys::{encode_history, fetch_history, parse_checkpoint};
+use super::query::{read_range, summary};
+use super::said;
+use super::verify::check_root;
+use crate::commands::snapshot::Aside;
+use crate::context::Context;
+use crate::exit::{Code, Failure};
+use crate::output;
+
+/// The first line. Hashes are in base64.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Head {
+    pub(super) checkpoint: String,
+    /// For a single item.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) proof: Option<Vec<String>>,
+    /// How many items lie before the file's first, and the peaks of the tree over them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) earlier: Option<(u64, Vec<String>)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) key_history: Option<String>,
+}
+
+#[derive(PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ItemLine {
+    pub(super) item: String,
+    pub(super) number: u64,
+    said: Vec<String>,
+}
+
+impl ItemLine {
+    pub(super) fn new(number: u64, item: &[u8]) -> anyhow::Result<Self> {
+        Ok(Self {
+            item: BASE64.encode(item),
+            number,
+            said: said::texts(number, &Item::decode(item)?)?,
+        })
+    }
+}
+
+fn encode_hashes(hashes: &[Hash]) -> Vec<String> {
+    hashes.iter().map(|it| BASE64.encode(it.0)).collect()
+}
+
+impl Head {
+    fn new(checkpoint: &str, earlier: &Frontier, keys: &KeyHistory) -> Self {
+        Self {
+            checkpoint: checkpoint.to_owned(),
+            proof: None,
+            earlier: (earlier.size() > 0).then(|| (earlier.size(), encode_hashes(earlier.peaks()))),
+            key_history: encode_history(keys),
+        }
+    }
+}
+
+/// A file that gets its name only if `finish` is reached.
+struct Export<'a> {
+    path: &'a Path,
+    aside: Aside,
+    out: BufWriter<std::fs::File>,
+}
+
+fn unwritable(path: &Path) -> impl Fn(std::io::Error) -> anyhow::Error {
+    move |error| Failure::usage(format!("write `{}`: {error}", path.display())).into()
+}
+
+impl<'a> Export<'a> {
+    fn begin(path: &'a Path, head: &Head) -> anyhow::Result<Self> {
+        let aside = Aside::create(path).map_err(unwritable(path))?;
+        let mut export = Self {
+            path,
+            out: BufWriter::new(aside.out.try_clone()?),
+            aside,
+        };
+        export.write(head)?;
+        Ok(export)
+    }
+
+    fn write(&mut self, line: &impl Serialize) -> anyhow::Result<()> {
+        let line = output::escape_json(&serde_json::to_string(line)?);
+        writeln!(self.out, "{line}").map_err(unwritable(self.path))
+    }
+
+    fn append(&mut self, tree: &mut Frontier, item: &[u8]) -> anyhow::Result<()> {
+        self.write(&ItemLine::new(tree.size(), item)?)?;
+        tree.add(hash_of(item));
+        Ok(())
+    }
+
+    fn finish(mut self) -> anyhow::Result<()> {
+        self.out
+            .flush()
+            .and_then(|()| self.aside.keep())
+            .map_err(unwritable(self.path))
+    }
+}
+
+/// A checkpoint, and the tree over the items before `from` and those that have expired.
+pub(super) async fn begin_at(client: &Client, from: u64) -> anyhow::Result<(String, Frontier)> {
+    let log = summary(client).await?;
+    let from = from.max(log.complete_from);
+    if from == 0 {
+        return Ok((log.checkpoint, Frontier::default()));
+    }
+    let proof = client.prove_record(ProvenRecord::Item(from)).await?;
+    let earlier = frontier_before(
+        &proof.hashes,
+        from,
+        parse_checkpoint(&proof.checkpoint)?.size,
+    );
+    let wrong = || Failure::new(Code::Conflict, "the server's proof has the wrong length");
+    Ok((proof.checkpoint, earlier.ok_or_else(wrong)?))
+}
+
+/// "62 items", with those that are left out.
+pub(super) fn extent(from: u64, size: u64) -> String {
+    match from {
+        0 => format!("{size} items"),
+        _ => format!(
+            "{} items from number {from} on, WITHOUT the {from} earlier ones",
+            size - from
+        ),
+    }
+}
+
+pub(super) async fn export(context: &Context, path: &Path, from: u64) -> anyhow::Result<u8> {
+    let client = context.client()?;
+    let (note, mut tree) = begin_at(&client, from).await?;
+    let (checkpoint, from) = (parse_checkpoint(&note)?, tree.size());
+    let mut export = Export::begin(
+        path,
+        &Head::new(&note, &tree, &fetch_history(&client).await?),
+    )?;
+    read_range(&client, from..checkpoint.size, None, |_, item| {
+        export.append(&mut tree, item)
+    })
+    .await?;
+    check_root(&checkpoint, &tree)?;
+    export.finish()?;
+    let saved = serde_json::json!({ "file": path, "from": from, "items": checkpoint.size });
+    context.done(
+        &saved,
+        &format!(
+            "saved the audit log to `{}`: {}",
+            path.display(),
+            extent(from, checkpoint.size)
+        ),
+    )
+}
+
+/// Exports the log on a stopped member's disk, and says what it holds.
+pub(crate) fn export_rescued(log: &RescuedLog, path: &Path) -> anyhow::Result<String> {
+    let mut export = Export::begin(path, &Head::new(&log.checkpoint, &log.earlier, &log.keys))?;
+    let mut tree = log.earlier.clone();
+    log.items()
+        .try_for_each(|item| export.append(&mut tree, &item))?;
+    check_root(&parse_checkpoint(&log.checkpoint)?, &tree)?;
+    export.finish()?;
+    Ok(extent(log.earlier.size(), tree.size()))
+}
+
+pub(super) async fn prove(context: &Context, number: u64, path: &Path) -> anyhow::Result<u8> {
+    let client = context.client()?;
+    let proof = client.prove_record(ProvenRecord::Item(number)).await?;
+    let page = client.read_record(number, 1, None).await?;
+    let found = page.items.first().filter(|(found, _)| *found == number);
+    let (_, item) = found
+        .ok_or_else(|| Failure::new(Code::NotFound, format!("item {number} is no longer kept")))?;
+    let mut head = Head::new(
+        &proof.checkpoint,
+        &Frontier::default(),
+        &fetch_history(&client).await?,
+    );
+    head.proof = Some(encode_hashes(&proof.hashes));
+    let mut export = Export::begin(path, &head)?;
+    export.write(&ItemLine::new(number, item)?)?;
+    export.finish()?;
+    context.done(
+        &serde_json::json!({ "file": path }),
+        &format!("saved the item and its proof to `{}`", path.display()),
+    )
+}

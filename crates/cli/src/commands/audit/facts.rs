@@ -1,0 +1,88 @@
+//! What a line of the audit log says, as fields of `-o json`.
+
+use quorate_record::{Approvals, Change, Item, Move, Moved};
+use quorate_text::Message;
+use quorate_types::{Cause, FencingToken, GroupName, NodeName, ReplicaId, TenureNumber, Term};
+use serde::Serialize;
+
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Facts {
+    pub(super) kind: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) group: Option<GroupName>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<NodeName>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tenure: Option<TenureNumber>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) token: Option<FencingToken>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<Cause>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    server: Option<ReplicaId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    term: Option<Term>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) change: Option<Message>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    approvals: Option<Approvals>,
+}
+
+impl Facts {
+    pub(super) fn of(item: &Item, change: &Change) -> Self {
+        let of_kind = |kind| Self {
+            kind,
+            ..Self::default()
+        };
+        match change {
+            Change::Ordered {
+                what, approvals, ..
+            } => Self {
+                change: what.message(),
+                approvals: approvals.clone(),
+                ..of_kind("ordered")
+            },
+            Change::Elected { leader, .. } => Self {
+                server: Some(*leader),
+                term: Some(item.term),
+                ..of_kind("elected")
+            },
+            Change::Members(what) => Self {
+                change: what.message(),
+                ..of_kind("members")
+            },
+            Change::SessionEnded { node, cause } => Self {
+                node: Some(node.clone()),
+                cause: Some(*cause),
+                ..of_kind("session_ended")
+            },
+            Change::Step { node, what, .. } => Self {
+                node: node.clone(),
+                change: what.message(),
+                ..of_kind("step")
+            },
+            Change::Key {
+                is_deleted: true, ..
+            } => of_kind("key_deleted"),
+            Change::Key { .. } => of_kind("key_put"),
+            Change::Keys(_) => of_kind("server_keys"),
+            Change::Tenures(_) => unreachable!("each move has a line of its own"),
+        }
+    }
+
+    pub(super) fn of_move(found: &Move) -> Self {
+        let (kind, token, cause) = match found.moved {
+            Moved::Began { token } => ("tenure_began", Some(token), None),
+            Moved::Ended { cause } => ("tenure_ended", None, Some(cause)),
+        };
+        Self {
+            kind,
+            group: Some(found.group.clone()),
+            node: found.node.clone(),
+            tenure: Some(found.tenure),
+            token,
+            cause,
+            ..Self::default()
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Who led a group at a time, or what a node led.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use quorate_client::Client;
+use quorate_record::Subject;
+use quorate_text::Message;
+use quorate_types::WallTime;
+
+use super::Line;
+use super::query::{print, read_lines};
+use crate::context::Context;
+use crate::exit::{Code, Failure};
+use crate::output::{self, Format};
+
+/// What the log knows of the tenures at a time.
+enum Coverage {
+    /// It was off.
+    None,
+    /// Only those that began or ended in it: its beginning has expired, or did not list the leaders.
+    Changes,
+    /// All, from the item with this number on.
+    All(u64),
+}
+
+async fn coverage(client: &Client, range: Range<u64>, at: WallTime) -> anyhow::Result<Coverage> {
+    let (mut coverage, mut is_restored) = (Coverage::Changes, false);
+    let follow = |line: Line| {
+        match line.facts.change {
+            _ if line.at_ms > at.0 => {}
+            // It has no time, so it counts from the first election after it.
+            Some(Message::Restored { .. }) => is_restored = true,
+            Some(Message::Record { is_on: true }) => {
+                (coverage, is_restored) = (Coverage::All(line.number), false);
+            }
+            Some(Message::Record { is_on: false }) => {
+                (coverage, is_restored) = (Coverage::None, false);
+            }
+            _ if std::mem::take(&mut is_restored) => coverage = Coverage::All(0),
+            _ => {}
+        }
+        Ok(())
+    };
+    read_lines(client, range, Some(&Subject::Servers), follow).await?;
+    Ok(coverage)
+}
+
+fn unknown(why: &str) -> anyhow::Error {
+    Failure::new(
+        Code::NotFound,
+        format!("the audit log does not say who led then: {why}"),
+    )
+    .into()
+}
+
+pub(super) async fn show(
+    context: &Context,
+    client: &Client,
+    range: Range<u64>,
+    about: &Subject,
+    at: WallTime,
+) -> anyhow::Result<u8> {
+    let (from, has_all) = match coverage(client, range.clone(), at).await? {
+        Coverage::None => return Err(unknown("it was off")),
+        Coverage::Changes => (range.start, false),
+        Coverage::All(from) => (from, true),
+    };
+    let mut newest = BTreeMap::new();
+    let follow = |line: Line| {
+        if let Some(group) = line.facts.group.clone().filter(|_| line.at_ms <= at.0) {
+            newest.insert(group, line);
+        }
+        Ok(())
+    };
+    read_lines(client, from..range.end, Some(about), follow).await?;
+    if newest.is_empty() && !has_all {
+        return Err(unknown("it has no tenure of it before that time"));
+    }
+    let is_node = matches!(about, Subject::Node(_));
+    if is_node && !has_all {
+        output::note("note: tenures that began before the first item are not shown");
+    }
+    let is_open = |line: &Line| line.facts.token.is_some();
+    newest
+        .values()
+        .filter(|it| is_open(it) || !is_node)
+        .try_for_each(|it| print(context, it))?;
+    if !newest.values().any(is_open) && context.format() == Format::Table {
+        output::line(if is_node {
+            "it led nothing then"
+        } else {
+            "nobody led it then"
+        })?;
+    }
+    Ok(0)
+}

@@ -1,0 +1,164 @@
+//! Reads the audit log for a question. The answer is complete, or says what it lacks.
+
+use std::ops::Range;
+
+use quorate_client::api::RecordPage;
+use quorate_client::{Client, ErrorKind};
+use quorate_record::{Item, Subject};
+use quorate_types::{GroupName, WallTime};
+
+use super::{Line, When, leaders, said};
+use crate::context::Context;
+use crate::exit::{Code, Failure};
+use crate::output::{self, Format};
+
+/// How many items to ask for at once.
+const PAGE: u32 = 10_000;
+/// Successive leaders date the items, and their clocks may differ by this much.
+const CLOCK_SKEW_MS: u64 = 300_000;
+
+/// The log's size, checkpoint and settings, without items.
+pub(super) async fn summary(client: &Client) -> Result<RecordPage, quorate_client::Error> {
+    client.read_record(u64::MAX, 1, None).await
+}
+
+/// Reads all items in a range, or those about a subject.
+pub(super) async fn read_range(
+    client: &Client,
+    mut range: Range<u64>,
+    about: Option<&Subject>,
+    mut each: impl FnMut(u64, &[u8]) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    while !range.is_empty() {
+        let page = client.read_record(range.start, PAGE, about).await?;
+        // Items may expire meanwhile, and servers of the last release skip damaged ones.
+        let has_gap = about.is_none() && page.next != range.start + page.items.len() as u64;
+        if has_gap || page.complete_from > range.start || page.next <= range.start {
+            let failure = Failure::new(
+                Code::Unavailable,
+                format!("the server lacks item {} of the audit log", range.start),
+            );
+            return Err(failure
+                .with_hint("try again, or ask another server with --endpoints")
+                .into());
+        }
+        let mut items = page
+            .items
+            .iter()
+            .filter(|(number, _)| range.contains(number));
+        items.try_for_each(|(number, item)| each(*number, item))?;
+        range.start = page.next;
+    }
+    Ok(())
+}
+
+/// Like [`read_range`], line by line.
+pub(super) async fn read_lines(
+    client: &Client,
+    range: Range<u64>,
+    about: Option<&Subject>,
+    mut each: impl FnMut(Line) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    read_range(client, range, about, |number, item| {
+        let lines = said::lines(number, &Item::decode(item)?)?.into_iter();
+        lines
+            .filter(|line| about.is_none_or(|it| line.is_about(it)))
+            .try_for_each(&mut each)
+    })
+    .await
+}
+
+/// The number of the first item that may be as new as a time.
+async fn first_since(
+    client: &Client,
+    mut range: Range<u64>,
+    since: WallTime,
+) -> anyhow::Result<u64> {
+    while !range.is_empty() {
+        let middle = range.start.midpoint(range.end);
+        let page = client.read_record(middle, 1, None).await?;
+        match page
+            .items
+            .first()
+            .map(|(_, item)| Item::decode(item))
+            .transpose()?
+        {
+            Some(item) if (1..since.0.saturating_sub(CLOCK_SKEW_MS)).contains(&item.at.0) => {
+                range.start = middle + 1
+            }
+            _ => range.end = middle,
+        }
+    }
+    Ok(range.start)
+}
+
+/// What the audit log says about a group. `None` if there is nothing, or it cannot be read.
+pub(crate) async fn about_group(client: &Client, group: &GroupName) -> Option<Vec<Line>> {
+    let (about, mut lines) = (Subject::Group(group.clone()), Vec::new());
+    let keep = |line: Line| {
+        lines.push(line);
+        Ok(())
+    };
+    let read = match summary(client).await {
+        Err(error) if matches!(error.kind(), ErrorKind::Denied | ErrorKind::Invalid) => {
+            return None;
+        }
+        Err(error) => Err(error.into()),
+        Ok(log) => read_lines(client, log.complete_from..log.size, Some(&about), keep).await,
+    };
+    read.inspect_err(|error| output::note(format!("note: {error:#}")))
+        .ok()?;
+    Some(lines).filter(|it| !it.is_empty())
+}
+
+pub(super) fn print(context: &Context, line: &Line) -> anyhow::Result<()> {
+    match context.format() {
+        Format::Json => output::json_line(line),
+        Format::Table => output::line(line.text()),
+    }
+}
+
+pub(super) async fn show(
+    context: &Context,
+    about: Option<Subject>,
+    when: &When,
+) -> anyhow::Result<u8> {
+    let client = context.client()?;
+    let log = summary(&client).await?;
+    let mut range = when.from_item.max(log.complete_from)..log.size;
+    if let Some(since) = when.since {
+        range.start = first_since(&client, range.clone(), since).await?;
+    }
+    if range.start == log.complete_from && range.start > when.from_item {
+        output::note(format!(
+            "note: the first {} items are no longer kept: see `quorate audit status`",
+            range.start
+        ));
+    }
+    if let (Some(at), Some(about @ (Subject::Group(_) | Subject::Node(_)))) = (when.at, &about) {
+        return leaders::show(context, &client, range, about, at).await;
+    }
+    let times =
+        when.since.map_or(0, |it| it.0)..=when.until.or(when.at).map_or(u64::MAX, |it| it.0);
+    let wants_leader = when.at.is_some() && about == Some(Subject::Servers);
+    let mut last = None;
+    let take = |line: Line| {
+        // An item without a time may be of any.
+        let is_wanted = (times.contains(&line.at_ms) || line.at_ms == 0)
+            && (!wants_leader || line.facts.kind == "elected");
+        match is_wanted.then(|| last.insert(line)) {
+            Some(line) if when.at.is_none() => print(context, line),
+            _ => Ok(()),
+        }
+    };
+    read_lines(&client, range, about.as_ref(), take).await?;
+    match last {
+        Some(line) if when.at.is_some() => print(context, &line)?,
+        None if context.format() == Format::Table => output::line(match log.is_on {
+            true => "nothing was recorded about it",
+            false => "nothing was recorded about it: `quorate audit on` turns the audit log on",
+        })?,
+        _ => {}
+    }
+    Ok(0)
+}

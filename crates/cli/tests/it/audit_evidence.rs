@@ -1,0 +1,197 @@
+//! What an auditor can rely on: files, keys that change, restores, and times.
+
+use std::fs;
+use std::time::{Duration, SystemTime};
+
+use serde_json::Value;
+
+use crate::audit::{ask, create_groups, led_by, node, recorded};
+use crate::harness::{Cluster, eventually, quorate, run};
+
+fn file(cluster: &Cluster, name: &str) -> String {
+    cluster.directory().join(name).to_str().unwrap().to_owned()
+}
+
+fn save_keys(cluster: &Cluster, name: &str) -> String {
+    fs::write(file(cluster, name), cluster.run(&["proof", "keys"]).ok()).unwrap();
+    file(cluster, name)
+}
+
+#[test]
+fn a_file_with_anything_unproven_is_refused() {
+    let cluster = Cluster::start();
+    recorded(&cluster);
+    create_groups(&cluster, "jobs", 3);
+    let (path, keys) = (file(&cluster, "file"), save_keys(&cluster, "keys"));
+    for command in [
+        &["export"][..],
+        &["export", "--from-item", "1"],
+        &["prove", "2"],
+    ] {
+        cluster.run(&[&["audit"], command, &[&path]].concat()).ok();
+        let whole = fs::read_to_string(&path).unwrap();
+        let verify = |text: &str| {
+            fs::write(&path, text).unwrap();
+            cluster.run(&["audit", "verify", &path, "--keys", &keys])
+        };
+        verify(&format!("\u{feff}{}\r\n", whole.replace('\n', "\r\n"))).ok();
+        let (head, items) = whole.split_once('\n').unwrap();
+        for changed in [
+            format!("{head}\n{whole}"),
+            format!("{whole}{items}"),
+            format!("{head}\n"),
+            whole.replacen('{', r#"{"note":"approved","#, 1),
+            whole.replacen(r#"{"item""#, r#"{"by":"ada","item""#, 1),
+            whole.replacen(r#"{"item""#, r#"{"said":["forged"],"item""#, 1),
+            whole.replacen(r#""number":"#, r#""number":1"#, 1),
+            whole.replacen(r#"\n","#, r#"\nalso signed by ada\n","#, 1),
+            whole.replacen(r#""key_history":""#, r#""key_history":"AAAA"#, 1),
+        ] {
+            assert_eq!(verify(&changed).code, 4, "{changed}");
+        }
+    }
+}
+
+#[test]
+fn old_and_new_key_files_verify_after_a_member_is_removed_and_another_loses_its_key() {
+    let mut cluster = Cluster::start();
+    recorded(&cluster);
+    let [seen, old, new] = ["seen", "old", "new"].map(|it| file(&cluster, it));
+    let old_keys = save_keys(&cluster, "old-keys");
+    let witness = [
+        "audit",
+        "witness",
+        &seen,
+        "--once",
+        "--keys",
+        &old_keys,
+        "--timeout",
+        "2s",
+    ];
+    ask(&cluster, 0, &witness).ok();
+    ask(&cluster, 0, &["audit", "export", &old]).ok();
+    cluster.kill_server(0);
+    cluster.wait_ready();
+    cluster.run(&["member", "remove", "s1", "--yes"]).ok();
+    cluster.kill_server(1);
+    fs::remove_file(cluster.data_dir(1).join("key")).unwrap();
+    cluster.start_server(1);
+    cluster.wait_ready();
+    eventually("both are checked", || {
+        cluster
+            .run(&witness)
+            .ok()
+            .contains("checked 2 of 3")
+            .then_some(())
+    });
+    ask(&cluster, 1, &["audit", "export", &new]).ok();
+    let new_keys = save_keys(&cluster, "new-keys");
+    let verify = |file, keys| cluster.run(&["audit", "verify", file, "--keys", keys]).ok();
+    assert!(verify(&new, &old_keys).contains("as server 2 signed"));
+    assert!(verify(&old, &new_keys).contains("as server 1 with a RETIRED key"));
+}
+
+#[test]
+fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
+    let mut cluster = Cluster::start_with(&["--snapshot-entries", "10"]);
+    recorded(&cluster);
+    create_groups(&cluster, "jobs", 25);
+    assert!(
+        cluster
+            .run(&["snapshot", "save", &file(&cluster, "saved")])
+            .err
+            .contains("audit export")
+    );
+    assert!(
+        ask(&cluster, 0, &["audit", "all"])
+            .ok()
+            .contains("download a snapshot")
+    );
+    (0..3).for_each(|it| cluster.kill_server(it));
+    let state = file(&cluster, "state");
+    run(quorate()
+        .args([
+            "recover",
+            "--i-accept-data-loss",
+            "--out",
+            &state,
+            "--data-dir",
+        ])
+        .arg(cluster.data_dir(0)))
+    .ok();
+    let mut restored = cluster.moved();
+    for server in 0..3 {
+        let flags = restored.server_command(server);
+        let flags = flags.get_args().skip_while(|it| *it != "--name");
+        assert!(
+            run(quorate().args(["snapshot", "restore", &state]).args(flags))
+                .err
+                .contains("audit log are not restored")
+        );
+        restored.start_server(server);
+    }
+    restored.wait_ready();
+    let told = restored.run(&["audit", "all"]).ok();
+    let (_, checkpoint) = told
+        .lines()
+        .next()
+        .unwrap()
+        .split_once("had the checkpoint ")
+        .unwrap();
+    let log = format!("{state}.audit.jsonl");
+    assert_eq!(
+        fs::read_to_string(&log)
+            .unwrap()
+            .matches("create_group")
+            .count(),
+        25
+    );
+    restored
+        .run(&["audit", "verify", &log, "--checkpoint", checkpoint])
+        .ok();
+    restored
+        .run(&[
+            "audit",
+            "verify",
+            &log,
+            "--checkpoint",
+            &format!("1{checkpoint}"),
+        ])
+        .fails(4, "never had");
+    restored.run(&["audit", "verify"]).ok();
+}
+
+#[test]
+fn at_names_the_leader_or_says_that_it_cannot_and_an_outage_shifts_no_date() {
+    let mut cluster = Cluster::start();
+    let mut holder = node(&cluster, "n1");
+    led_by(&cluster, "n1");
+    recorded(&cluster);
+    cluster
+        .run(&["group", "update", "orders/1", "--weight", "2"])
+        .ok();
+    let at = |cluster: &Cluster, time| {
+        cluster.run(&["audit", "group", "orders/1", "--at", time, "-o", "json"])
+    };
+    let line: Value = serde_json::from_str(&at(&cluster, "0s").ok()).unwrap();
+    assert!(
+        line["node"] == "n1" && line["tenure"].is_u64() && line["token"].is_u64(),
+        "{line}"
+    );
+    at(&cluster, "1h").fails(3, "does not say who led");
+
+    (0..3).for_each(|it| cluster.kill_server(it));
+    holder.kill();
+    // The outage must last longer than the start and the session's TTL.
+    std::thread::sleep(Duration::from_secs(4));
+    let back_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64;
+    (0..3).for_each(|it| cluster.start_server(it));
+    let ended = eventually("the tenure ends", || {
+        serde_json::from_str::<Value>(&at(&cluster, "0s").out)
+            .ok()
+            .filter(|it| it["kind"] == "tenure_ended")
+    });
+    assert!(ended["at_ms"].as_u64().unwrap() >= back_ms, "{ended}");
+    cluster.run(&["audit", "off"]).ok();
+    at(&cluster, "0s").fails(3, "it was off");
+}

@@ -1,0 +1,169 @@
+//! Two teams in one cluster: each keeps to its prefix, and approvals have no detours.
+
+use std::process::{Command, Stdio};
+
+use crate::access::fed;
+use crate::audit::recorded;
+use crate::harness::{Cluster, Process, Said, eventually, run};
+
+pub(crate) struct Teams(pub(crate) Cluster);
+
+impl Teams {
+    /// With users and roles, but access control is still off.
+    pub(crate) fn start() -> Self {
+        let teams = Self(Cluster::start_with(&["--bcrypt-cost", "4"]));
+        recorded(&teams.0);
+        for role in [
+            "ada admin",
+            "ann approver",
+            "otto operator",
+            "olga operator orders/",
+            "db node orders/",
+            "db node jobs/",
+            "cron node jobs/",
+        ] {
+            teams.run("ada", &format!("access grant {role}")).ok();
+            let user = role.split(' ').next().unwrap();
+            fed(
+                &mut teams.0.quorate(&["access", "set-password", user]),
+                "pw",
+            )
+            .ok();
+        }
+        teams.run("ada", "group create orders/1 jobs/1").ok();
+        teams
+    }
+
+    pub(crate) fn command(&self, user: &str, words: &str) -> Command {
+        let mut command = self.0.quorate(&["--user", user]);
+        command
+            .env("QUORATE_PASSWORD", "pw")
+            .args(words.split(' '))
+            .current_dir(self.0.directory());
+        command
+    }
+
+    pub(crate) fn run(&self, user: &str, words: &str) -> Said {
+        run(&mut self.command(user, words))
+    }
+
+    fn spawn(&self, user: &str, words: &str) -> Process {
+        Process::spawn(self.command(user, words).stdout(Stdio::null()))
+    }
+
+    #[track_caller]
+    pub(crate) fn shows(&self, words: &str, part: &str) {
+        eventually(part, || {
+            self.run("ada", words).out.contains(part).then_some(())
+        });
+    }
+}
+
+#[test]
+fn a_session_from_before_gets_an_owner_and_follows_its_roles_group_by_group() {
+    let teams = Teams::start();
+    let _node = teams.spawn(
+        "db",
+        "contend orders/1 jobs/1 --name n1 --ttl 10s -- sleep 600",
+    );
+    teams.shows("why jobs/1", "active, n1");
+    teams.run("ada", "access enable").ok();
+    let mut watch = teams.spawn("db", "group watch orders/");
+    eventually("the name has an owner", || {
+        let other = teams.run("cron", "contend jobs/1 --name n1 --once --ttl 1s -- true");
+        other.err.contains("belongs to user \"db\"").then_some(())
+    });
+    teams.run("ada", "access revoke db node orders/").ok();
+    teams.shows("why orders/1", "vacant");
+    teams.shows("why orders/1", "lacks the role `node`");
+    assert_ne!(teams.run("db", "proof show orders/1").code, 0);
+    assert_eq!(watch.wait(), 1);
+    teams.shows("why jobs/1", "active, n1 (tenure 1,");
+    teams.run("ada", "access grant db node orders/").ok();
+    teams.shows("why orders/1", "active, n1");
+}
+
+#[test]
+fn a_team_runs_its_own_shards_and_sees_no_others() {
+    let teams = Teams::start();
+    teams.run("ada", "access enable").ok();
+    teams.run("otto", "shards create jobs --count 2").ok();
+    let _node = teams.spawn("cron", "contend jobs/1 --name n1 -- sleep 600");
+    teams.shows("why jobs/1", "active, n1");
+    teams.run("otto", "group update jobs/1 --weight 2").ok();
+    teams.shows("status -o json", "jobs/1");
+    for words in [
+        "shards create orders --count 2",
+        "shards list -o json",
+        "shards list orders",
+        "shards rebalance orders",
+        "status -o json",
+        "shards delete orders",
+    ] {
+        assert!(!teams.run("olga", words).ok().contains("jobs"), "{words}");
+    }
+    teams
+        .run("olga", "shards delete jobs")
+        .fails(1, "lacks the role");
+    teams.shows("audit user olga", "denied to \"olga\"");
+    teams
+        .run("ada", "access grant quorate viewer")
+        .fails(2, "reserved");
+    assert_ne!(
+        fed(&mut teams.command("ada", "access add-user anonymous"), "pw").code,
+        0
+    );
+}
+
+#[test]
+fn each_detour_waits_for_an_approver_who_sees_the_whole_change() {
+    let teams = Teams::start();
+    teams.run("ada", "access enable").ok();
+    for action in ["forced-transfer", "drain", "revoke-session"] {
+        teams
+            .run("ada", &format!("access require {action} --approvals 1"))
+            .ok();
+    }
+    let config = "node = 'n1'\n[commands.wipe]\nrun = ['sh', '-c', 'echo hunter2 >&2; false']";
+    std::fs::write(teams.0.directory().join("agent.toml"), config).unwrap();
+    let _agent = teams.spawn("db", "agent --config agent.toml");
+    teams.shows("op agents", "n1");
+    let lease = teams.run("db", "lease grant 600s").ok();
+    let revoke = format!("lease revoke {}", lease.split(' ').nth(2).unwrap());
+    let detours = [
+        (
+            "otto",
+            "group update orders/1 --handover-deadline 1ms --handover-overdue revoke",
+            "handover_deadline_ms: 30000 -> 1;",
+        ),
+        (
+            "otto",
+            "op run rolling wipe all-tables",
+            r#"["wipe","all-tables"]"#,
+        ),
+        ("otto", &revoke, r#"user: "db""#),
+        (
+            "ada",
+            "access require drain --approvals 0",
+            "approvals: 1 -> null",
+        ),
+        ("ada", "access disable", "turn access control off"),
+    ];
+    for (number, (user, words, shown)) in (1..).zip(detours) {
+        let asked = teams.run(user, words);
+        assert!(asked.code != 0 && asked.err.contains("approv"), "{asked:?}");
+        let change = teams.run("ann", &format!("approvals show {number}")).ok();
+        assert!(change.contains(shown), "{change}");
+        teams
+            .run("ann", &format!("approvals approve {number}"))
+            .ok();
+        let log = teams.run("ann", "audit all").ok();
+        assert!(
+            log.lines()
+                .any(|it| it.contains(shown) && it.contains("approved by ann")),
+            "{log}"
+        );
+    }
+    teams.shows("op show 1", "hunter2");
+    assert!(!teams.run("ann", "audit all").ok().contains("hunter2"));
+}

@@ -1,0 +1,157 @@
+//! The approvals that a command needs, by what it would do (docs/access.md#approvals).
+
+use quorate_types::{
+    AccessRole, Action, ApprovalRule, DeposeQuorum, GroupName, GroupSpec, OperationPlan,
+    OverduePolicy, SessionId, ShardOrder, StepCondition,
+};
+
+use super::AccessChange;
+use super::permissions::{Needs, common_prefix};
+use crate::command::{Command, Envelope, RequestKey};
+use crate::operations::command::OperationCommand;
+use crate::state::State;
+
+/// A holder cannot be expected to hand over in less time.
+const HANDOVER_MS_MIN: u64 = 1_000;
+
+/// Whether every handover is in effect a forced transfer.
+fn is_abrupt(spec: &GroupSpec) -> bool {
+    spec.handover_overdue == OverduePolicy::Revoke && spec.handover_deadline_ms < HANDOVER_MS_MIN
+}
+
+/// Whether a tenure could be revoked sooner under the new spec, or a stale node be elected.
+fn protects_less(old: &GroupSpec, new: &GroupSpec) -> bool {
+    let revoked_after = |it: &GroupSpec| match it.handover_overdue {
+        OverduePolicy::Revoke => it.handover_deadline_ms,
+        OverduePolicy::Abort => u64::MAX,
+    };
+    let deposes_sooner = match (old.depose_quorum, new.depose_quorum) {
+        (DeposeQuorum::Reports { min: old }, DeposeQuorum::Reports { min: new }) => new < old,
+        (old, new) => new != old && new != DeposeQuorum::Off,
+    };
+    let was_freshest = old.policy != quorate_types::ElectionPolicy::Priority;
+    revoked_after(new) < revoked_after(old)
+        || deposes_sooner
+        || was_freshest && new.policy != old.policy
+}
+
+fn drains(plan: &OperationPlan) -> bool {
+    plan.steps().any(|it| it.after == StepCondition::Drained)
+}
+
+/// A rule that is met only if both are. Administrators count as every role.
+fn strictest(one: ApprovalRule, other: ApprovalRule) -> ApprovalRule {
+    ApprovalRule {
+        approvals: one.approvals.max(other.approvals),
+        from: if one.from == other.from {
+            one.from
+        } else {
+            AccessRole::Admin
+        },
+        within_ms: one.within_ms.min(other.within_ms),
+    }
+}
+
+impl State {
+    /// The first action for which a command needs approvals, the prefix of the groups concerned, and
+    /// a rule that covers all its effects.
+    pub(super) fn approvals_for(
+        &self,
+        envelope: &Envelope,
+    ) -> Option<(Action, String, ApprovalRule)> {
+        if envelope.request == RequestKey::Internal || self.approval_rules().next().is_none() {
+            return None;
+        }
+        let command = &envelope.command;
+        let (named, on) = match (command, command.needs()) {
+            (Command::Auth { .. }, _) => (Some(Action::ChangeAccess), ""),
+            (_, Needs::Right(action, on)) => (Some(action), on),
+            (_, Needs::Session(session)) if self.is_of_another(&envelope.principal, session) => {
+                (Some(Action::RevokeSession), "")
+            }
+            (_, Needs::Create(groups)) => {
+                (None, common_prefix(groups.iter().map(|it| it.0.as_str())))
+            }
+            _ => (None, ""),
+        };
+        let mut rules = (named.into_iter().chain(self.side_effects(envelope)))
+            .filter_map(|action| Some((action, self.approval_rule(action)?)));
+        let (action, first) = rules.next()?;
+        let on = self.shard_scope(command).unwrap_or_else(|| on.to_owned());
+        Some((
+            action,
+            on,
+            rules.map(|(_, rule)| rule).fold(first, strictest),
+        ))
+    }
+
+    /// The actions whose effect a command has, beside the one that it is named for.
+    fn side_effects(&self, envelope: &Envelope) -> Vec<Action> {
+        let only_if = |holds: bool, action: Action| Vec::from_iter(holds.then_some(action));
+        match &envelope.command {
+            _ if !self.has_planners() => Vec::new(),
+            Command::Access {
+                change: AccessChange::Disable,
+            } => Action::approvable().collect(),
+            Command::Access {
+                change: AccessChange::Require { action, rule },
+            } => {
+                let both = rule.zip(self.approval_rule(*action));
+                only_if(
+                    both.is_none_or(|(new, old)| strictest(new, old) != new),
+                    *action,
+                )
+            }
+            Command::StartOperation { plan } => only_if(drains(plan), Action::Drain),
+            Command::Operations(OperationCommand::Start(start)) => {
+                only_if(drains(&start.0), Action::Drain)
+            }
+            Command::SteerShards {
+                order: ShardOrder::Drain { .. },
+            } => vec![Action::Drain],
+            Command::RevokeLease { .. } => {
+                only_if(self.ends_foreign_lease(envelope), Action::RevokeSession)
+            }
+            command => only_if(self.may_cut_tenure(command), Action::ForcedTransfer),
+        }
+    }
+
+    /// Whether the command revokes another user's lease.
+    pub(crate) fn ends_foreign_lease(&self, envelope: &Envelope) -> bool {
+        matches!(envelope.command, Command::RevokeLease { id, .. }
+            if self.session(SessionId(id)).is_some_and(|it| self.is_of_another(&envelope.principal, it.key)))
+    }
+
+    /// Whether a command ends a tenure without a handover, or prepares that.
+    fn may_cut_tenure(&self, command: &Command) -> bool {
+        let is_led = |name: &GroupName| self.group(name).is_some_and(|it| it.holder().is_some());
+        let weakens = |name, new| {
+            self.group(name)
+                .is_some_and(|it| protects_less(&it.spec, new))
+        };
+        let shards_of = |set: GroupName| {
+            self.shards()
+                .filter(move |it| it.1.set == set)
+                .map(|it| it.0)
+        };
+        match command {
+            Command::CreateGroups { groups } => groups.iter().any(|(_, spec)| is_abrupt(spec)),
+            Command::CreateShards { spec, .. } => is_abrupt(&spec.group),
+            Command::UpdateGroup { group, spec, .. } => weakens(group, spec),
+            Command::Transfer { group, .. } => {
+                self.group(group).is_some_and(|it| is_abrupt(&it.spec))
+            }
+            Command::DeleteGroup { group, .. } => is_led(group),
+            Command::SteerShards {
+                order: ShardOrder::Delete { set },
+            } => shards_of(set.clone()).any(is_led),
+            Command::SteerShards {
+                order: ShardOrder::Change { set, spec },
+            } => shards_of(set.clone()).any(|it| weakens(it, &spec.group)),
+            Command::RevokeSession { session } => self
+                .groups_contended(*session)
+                .any(|it| it.holder() == Some(*session)),
+            _ => false,
+        }
+    }
+}

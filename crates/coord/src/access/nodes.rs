@@ -1,0 +1,133 @@
+//! Where nodes may lead, host shards and run steps. A role counts for as long as it is used, not
+//! only when a node asks (docs/access.md#when-a-right-ends).
+
+use quorate_types::{
+    AccessRole, Action, GroupName, NodeName, OperationStep, Principal, SessionId, StepCondition,
+    StepPlace,
+};
+
+use super::owners::Name;
+use super::{ANONYMOUS, AccessChange};
+use crate::command::Command;
+use crate::context::Context;
+use crate::kv::AuthChange;
+use crate::state::State;
+
+impl State {
+    /// A session from before access control keeps its groups until a user adopts it, or it expires.
+    fn is_unrestricted(&self, user: &Principal) -> bool {
+        !self.access.is_on || !self.has_planners() || user.as_str() == ANONYMOUS
+    }
+
+    /// Whether a user's nodes may lead and host the groups with this prefix.
+    pub(crate) fn may_serve(&self, user: &Principal, on: &str) -> bool {
+        self.is_unrestricted(user) || self.allow(user, Action::Contend, Some(on)).is_ok()
+    }
+
+    /// Whether a session lives, is not revoked, and has the role to take part in a group.
+    pub(crate) fn may_take_part(&self, session: SessionId, group: &GroupName) -> bool {
+        (self.session(session))
+            .is_some_and(|it| !it.revoked && self.may_serve(&it.principal, group.as_str()))
+    }
+
+    /// The prefixes for which [`may_serve`](Self::may_serve) holds.
+    fn served_prefixes(&self, user: &Principal) -> Vec<&str> {
+        if self.is_unrestricted(user) || self.is_admin(user) {
+            return vec![""];
+        }
+        let grants = self.access.grants.get(user.as_str()).into_iter().flatten();
+        grants
+            .filter(|it| it.role == AccessRole::Node)
+            .map(|it| it.prefix.as_str())
+            .collect()
+    }
+
+    /// Whether two users may serve some group in common.
+    pub(super) fn are_teammates(&self, one: &Principal, other: &Principal) -> bool {
+        let reaches = |one, other| {
+            self.served_prefixes(other)
+                .iter()
+                .any(|on| self.may_serve(one, on))
+        };
+        reaches(one, other) || reaches(other, one)
+    }
+
+    /// The user of a node's session, or else the owner of its name.
+    fn user_of_node(&self, node: &NodeName) -> Option<&Principal> {
+        let session = self.node(node).and_then(|it| self.session(it.session?));
+        session
+            .map(|it| &it.principal)
+            .or_else(|| self.owner_of(&Name::Node(node.clone())))
+    }
+
+    /// Whether a node may hold replicas of a set.
+    pub(crate) fn may_host_set(&self, node: &NodeName, set: &GroupName) -> bool {
+        !self.access.is_on
+            || self
+                .user_of_node(node)
+                .is_none_or(|it| self.may_serve(it, &format!("{set}/")))
+    }
+
+    /// Whether an agent is of its node's team, and has the role for the groups that a step names.
+    pub(crate) fn may_run(&self, agent: SessionId, node: &NodeName, step: &OperationStep) -> bool {
+        let Some(user) = self.session(agent).map(|it| &it.principal) else {
+            return false;
+        };
+        let lacks = |group: &GroupName| !self.may_serve(user, group.as_str());
+        self.are_teammates(user, self.user_of_node(node).unwrap_or(user))
+            && !matches!(&step.on, StepPlace::Leader(group) if lacks(group))
+            && !matches!(&step.after, StepCondition::Follows(group) if lacks(group))
+    }
+
+    /// Makes a change of roles, and then has leaders, hosts and agents follow it.
+    pub(crate) fn enforcing_roles<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        change: impl FnOnce(&mut Self, &mut Context<'_>) -> T,
+    ) -> T {
+        let before = self.clone();
+        let outcome = change(self, cx);
+        let differs = |state: &Self, user: &Principal| {
+            before.served_prefixes(user) != state.served_prefixes(user)
+        };
+        for (node, host) in before.shard_hosts() {
+            for set in &host.sets {
+                if before.may_host_set(node, set) != self.may_host_set(node, set) {
+                    self.follow_host_role(cx, node, set);
+                }
+            }
+        }
+        let nodes = before.nodes().filter_map(|it| it.session);
+        let agents = before.agents().map(|(_, it)| it.session);
+        for session in nodes.chain(agents).filter_map(|it| before.session(it)) {
+            if differs(self, &session.principal) {
+                self.follow_contender_role(cx, session.key.id, |it| {
+                    before.may_serve(&session.principal, it.as_str())
+                });
+                self.touch_operations(cx);
+            }
+        }
+        outcome
+    }
+
+    /// How many groups a change of roles may visit.
+    pub(crate) fn enforcing_effort(&self, command: &Command) -> usize {
+        let user = match command {
+            Command::Access {
+                change: AccessChange::Grant { user, .. } | AccessChange::Revoke { user, .. },
+            } => Some(user.as_str()),
+            Command::Auth {
+                change:
+                    AuthChange::DeleteUser { name: user }
+                    | AuthChange::GrantRole { user, .. }
+                    | AuthChange::RevokeRole { user, .. },
+                ..
+            } => Some(user.as_str()),
+            Command::Auth { .. } => return 1,
+            _ => None,
+        };
+        let sessions = self.nodes().filter_map(|it| self.session(it.session?));
+        let concerned = sessions.filter(|it| user.is_none_or(|user| it.principal.as_str() == user));
+        1 + concerned.map(|it| self.seat_size(it.key.id)).sum::<usize>()
+    }
+}

@@ -1,0 +1,177 @@
+//! The whole of a change: what it runs, and the values that it sets and replaces.
+
+use std::collections::BTreeMap;
+
+use quorate_text::{Field, Message};
+use quorate_types::{
+    GroupSpec, OperationPacing, OperationPlan, SessionId, ShardOrder, ShardSpec, StepCondition,
+};
+
+use crate::access::AccessChange;
+use crate::access::approvals::AskedChange;
+use crate::command::Command;
+use crate::kv::{AuthChange, KeyRange};
+use crate::operations::command::OperationCommand;
+use crate::state::State;
+
+/// Keeps an item of the audit log within one message, beside its subjects.
+const DETAIL_BYTES_MAX: usize = 256 * 1024;
+
+/// Commands come before the lists of their places, which are dropped first if a plan is too large.
+fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> Vec<Field> {
+    let (mut fields, mut places) = (Vec::new(), Vec::new());
+    for (number, stage) in (1..).zip(&plan.stages) {
+        let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for step in &stage.steps {
+            let words: Vec<_> = std::iter::once(&step.run).chain(&step.arguments).collect();
+            let after = (step.after != StepCondition::Nothing)
+                .then(|| Field::new("after", &step.after).new);
+            alike.entry((words, after)).or_default().push(&step.on);
+        }
+        if stage.is_final {
+            fields.push(Field::new(format!("stage {number} is final"), &true));
+        }
+        for (at, ((words, after), on)) in (1..).zip(alike) {
+            let name = format!("command {number}.{at}");
+            fields.push(Field::new(&name, &words));
+            fields.extend(after.map(|new| Field {
+                name: format!("{name} after"),
+                old: None,
+                new,
+            }));
+            places.push(Field::new(format!("{name} on"), &on));
+        }
+    }
+    [
+        Field::chosen(&plan.limits),
+        Field::chosen(pacing),
+        fields,
+        places,
+    ]
+    .concat()
+}
+
+fn of_range(range: &KeyRange) -> Vec<Field> {
+    let ends = [("key", &range.key), ("range_end", &range.range_end)];
+    ends.map(|(name, key)| Field::new(name, &key.escape_ascii().to_string()))
+        .into()
+}
+
+/// A set's own fields, so that its group's are listed one by one.
+fn without_group(spec: &ShardSpec) -> ShardSpec {
+    ShardSpec {
+        group: GroupSpec::default(),
+        ..spec.clone()
+    }
+}
+
+impl State {
+    /// What a waiting change would do to this state.
+    #[must_use]
+    pub fn describe_change(&self, change: &AskedChange) -> Message {
+        match change {
+            AskedChange::Command(command) => self.describe(command),
+            AskedChange::Members { .. } => change.describe(),
+        }
+    }
+
+    /// What a command would do to this state. Below feature level 3, only the summary is stored.
+    pub(crate) fn describe(&self, command: &Command) -> Message {
+        let mut fields = self.fields_of(command);
+        let (count, mut left) = (fields.len(), DETAIL_BYTES_MAX);
+        fields.retain(|it| {
+            let bytes = 32 + it.name.len() + it.old.as_ref().map_or(0, String::len) + it.new.len();
+            left.checked_sub(bytes)
+                .inspect(|rest| left = *rest)
+                .is_some()
+        });
+        match count {
+            0 => command.describe(),
+            _ => Message::Detailed {
+                summary: Box::new(command.describe()),
+                omitted: count - fields.len(),
+                fields,
+            },
+        }
+    }
+
+    fn fields_of(&self, command: &Command) -> Vec<Field> {
+        match command {
+            Command::StartOperation { plan } => of_plan(plan, &OperationPacing::default()),
+            Command::Operations(OperationCommand::Start(start)) => of_plan(&start.0, &start.1),
+            Command::CreateGroups { groups } => {
+                let mut fields = Vec::new();
+                for alike in groups.chunk_by(|one, other| one.1 == other.1) {
+                    let chosen = Field::chosen(&alike[0].1);
+                    if !chosen.is_empty() && alike.len() < groups.len() {
+                        fields.push(Field::new(
+                            "groups",
+                            &Vec::from_iter(alike.iter().map(|it| &it.0)),
+                        ));
+                    }
+                    fields.extend(chosen);
+                }
+                fields
+            }
+            Command::UpdateGroup { group, spec, .. } => self
+                .group(group)
+                .map_or_else(|| Field::chosen(spec), |it| Field::changed(&*it.spec, spec)),
+            Command::CreateShards { spec, .. } => [
+                Field::chosen(&without_group(spec)),
+                Field::chosen(&spec.group),
+            ]
+            .concat(),
+            Command::SteerShards {
+                order: ShardOrder::Change { set, spec },
+            } => {
+                let old = self.shard_sets().find(|(name, _)| *name == set);
+                let old = old.map(|(_, it)| it.spec.clone()).unwrap_or_default();
+                [
+                    Field::changed(&without_group(&old), &without_group(spec)),
+                    Field::changed(&old.group, &spec.group),
+                ]
+                .concat()
+            }
+            Command::Rebalance { moves_max, .. } => vec![Field::new("moves_max", moves_max)],
+            Command::RevokeSession { session } => self.fields_of_session(*session),
+            Command::RevokeLease { id, .. } => self.fields_of_session(SessionId(*id)),
+            Command::Access {
+                change: AccessChange::Require { action, rule },
+            } => {
+                let old = self.approval_rules().find(|(of, _)| of == action);
+                old.map_or_else(
+                    || Vec::from_iter(rule.map(|it| Field::new("within_ms", &it.within_ms))),
+                    |(_, old)| Field::changed(&Some(old), rule),
+                )
+            }
+            Command::Access {
+                change: AccessChange::KeepRecord { kept_ms },
+            } => {
+                vec![Field::replacing("kept_ms", &self.record_kept_ms(), kept_ms)]
+            }
+            Command::Auth {
+                change: AuthChange::GrantPermission { permission, .. },
+                ..
+            } => [
+                vec![Field::new("access", &permission.access)],
+                of_range(&permission.range),
+            ]
+            .concat(),
+            Command::Auth {
+                change: AuthChange::RevokePermission { range, .. },
+                ..
+            } => of_range(range),
+            _ => Vec::new(),
+        }
+    }
+
+    fn fields_of_session(&self, id: SessionId) -> Vec<Field> {
+        let fields = self.session(id).map(|it| {
+            [
+                Field::new("user", &it.principal),
+                Field::new("node", &it.node),
+            ]
+        });
+        fields.into_iter().flatten().collect()
+    }
+}

@@ -1,0 +1,114 @@
+//! What this server adds to the audit log by itself: the calls that it has denied, and its
+//! endorsement of the servers' keys.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use quorate_coord::{AuditCommand, Command, Outcome, Rejection, Reply};
+use quorate_types::Principal;
+use tokio::time::{Instant, sleep};
+
+use crate::api::ApiState;
+
+/// A server records this many different denials in each interval, and counts the others.
+const DENIALS_MAX: usize = 20;
+const DENIALS_INTERVAL: Duration = Duration::from_secs(10);
+const CALL_BYTES_MAX: usize = 512;
+
+/// Counts by user and call.
+type Counts = BTreeMap<(Option<Principal>, String), u64>;
+
+/// The denied calls that wait to be recorded.
+#[derive(Default)]
+pub(crate) struct Denials(Mutex<Counts>);
+
+impl Denials {
+    fn add(&self, user: Option<Principal>, call: &str, count: u64) {
+        let mut counts = self.0.lock().expect("nothing panics under it");
+        let key = (
+            user,
+            call[..call.floor_char_boundary(CALL_BYTES_MAX)].to_owned(),
+        );
+        let key = Some(key).filter(|it| counts.len() < DENIALS_MAX || counts.contains_key(it));
+        *counts.entry(key.unwrap_or_default()).or_default() += count;
+    }
+
+    fn take(&self) -> Counts {
+        std::mem::take(&mut self.0.lock().expect("nothing panics under it"))
+    }
+}
+
+impl ApiState {
+    pub(crate) fn note_denied(&self, user: &Principal, call: &str) {
+        self.metrics.calls_denied.increment(1);
+        let state = &self.publisher.version().state;
+        if state.is_recorded() && state.has_planners() {
+            self.denials.add(Some(user.clone()), call, 1);
+        }
+    }
+
+    /// Notes the first group of a batch for which the caller lacks the role.
+    pub(crate) fn note_denied_items(&self, user: &Principal, outcome: &Outcome) {
+        if let Ok(Reply::Partly { refused, .. }) = outcome
+            && let Some((_, why)) = refused
+                .iter()
+                .find(|it| matches!(it.1, Rejection::Denied { .. }))
+        {
+            self.note_denied(user, &why.to_string());
+        }
+    }
+
+    /// Signs the history of keys, if it has grown. False if that is still to be done.
+    pub(crate) async fn endorse_keys(&self) -> bool {
+        let Some(due) = self
+            .publisher
+            .version()
+            .state
+            .key_history()
+            .due_from(&self.key)
+        else {
+            return true;
+        };
+        let endorse = AuditCommand::Endorse(Box::new((self.key.public(), due)));
+        self.propose_own(Command::Audit(endorse)).await
+    }
+}
+
+/// Runs until it is dropped.
+pub(crate) async fn propose_forever(api: Arc<ApiState>) {
+    let (mut readable, mut due) = (api.record.readable.clone(), Instant::now());
+    while readable.wait_for(|items| *items > 0).await.is_ok() {
+        api.endorse_keys().await;
+        let denials = if Instant::now() >= due {
+            api.denials.take()
+        } else {
+            Counts::new()
+        };
+        for ((user, call), count) in denials {
+            let denied = AuditCommand::Denied {
+                user: user.clone(),
+                call: call.clone(),
+                count,
+            };
+            if !api.propose_own(Command::Audit(denied)).await {
+                api.denials.add(user, &call, count);
+            }
+            due = Instant::now() + DENIALS_INTERVAL;
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_of_denials_takes_few_items_and_is_counted_in_full() {
+        let denials = Denials::default();
+        (0..1_000).for_each(|it| denials.add(Principal::new("eve").ok(), &it.to_string(), 1));
+        let counts = denials.take();
+        assert_eq!((counts.len(), counts.values().sum()), (21, 1_000_u64));
+    }
+}

@@ -1,0 +1,164 @@
+//! The audit log's files of items. Any of them may be damaged, so reading never fails: the tree
+//! decides which items are right (`record_reader`).
+//!
+//! ```text
+//! record/N.items   N: the number of the first item, in 20 digits
+//! magic [8] | (length u32 | crc32c of the item u32 | item)*
+//! ```
+//! A file ends where the next begins, at the latest.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use crate::StorageError;
+
+pub(crate) const MAGIC: &[u8; 8] = b"quorrec1";
+/// A file of this size is followed by another, so that none takes long to read.
+pub const RECORD_FILE_BYTES: usize = 4 << 20;
+/// No file with its last item is longer.
+const READ_BYTES_MAX: u64 = 72 << 20;
+
+/// The folder `record` of a data directory.
+#[derive(Clone, Debug)]
+pub struct RecordFolder(pub(crate) PathBuf);
+
+/// Changes whenever a file is written or replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileStamp(Option<(u64, u64, i64, i64)>);
+
+pub(crate) fn failed(what: &'static str, path: &Path) -> impl Fn(io::Error) -> StorageError {
+    move |error| StorageError::io(what, &path.display().to_string(), error)
+}
+
+/// An item with its length and checksum.
+pub(crate) fn frame(item: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(item.len()).expect("items fit into messages");
+    [
+        &length.to_le_bytes()[..],
+        &crc32c::crc32c(item).to_le_bytes(),
+        item,
+    ]
+    .concat()
+}
+
+pub(crate) fn encode(items: &[Vec<u8>]) -> Vec<u8> {
+    let mut bytes = MAGIC.to_vec();
+    items.iter().for_each(|it| bytes.append(&mut frame(it)));
+    bytes
+}
+
+pub(crate) fn read_or_empty(path: &Path) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    // What was read before an error may still be right.
+    let _ = File::open(path).and_then(|it| it.take(READ_BYTES_MAX).read_to_end(&mut bytes));
+    bytes
+}
+
+impl RecordFolder {
+    /// The folder of this data directory. It is made with the first item.
+    #[must_use]
+    pub fn of(data_dir: &Path) -> Self {
+        Self(data_dir.join("record"))
+    }
+
+    pub(crate) fn path_of(&self, first: u64, ending: &str) -> PathBuf {
+        self.0.join(format!("{first:020}.{ending}"))
+    }
+
+    /// The numbers with which the files begin, sorted.
+    #[must_use]
+    pub fn firsts(&self) -> Vec<u64> {
+        let entries = fs::read_dir(&self.0).into_iter().flatten().flatten();
+        let first_of = |entry: fs::DirEntry| {
+            let first = entry.path().file_stem()?.to_str()?.parse().ok()?;
+            (entry.path() == self.path_of(first, "items")).then_some(first)
+        };
+        let mut firsts: Vec<u64> = entries.filter_map(first_of).collect();
+        firsts.sort_unstable();
+        firsts
+    }
+
+    /// What one file holds, unverified. A wrong checksum does not hide the items after it.
+    #[must_use]
+    pub fn read_file(&self, first: u64) -> Vec<Vec<u8>> {
+        let bytes = read_or_empty(&self.path_of(first, "items"));
+        let mut rest = bytes.get(MAGIC.len()..).unwrap_or_default();
+        let next = || {
+            let (length, after) = rest.split_first_chunk()?;
+            let length = Some(u32::from_le_bytes(*length) as usize).filter(|it| *it > 0)?;
+            let item;
+            (item, rest) = after.get(4..)?.split_at_checked(length)?;
+            Some(item.to_vec())
+        };
+        std::iter::from_fn(next).collect()
+    }
+
+    /// The items from a number to the end of their file, unverified.
+    #[must_use]
+    pub fn read_from(&self, from: u64) -> Vec<Vec<u8>> {
+        let firsts = self.firsts();
+        let (begun, later) = firsts.split_at(firsts.partition_point(|it| *it <= from));
+        let items = begun
+            .last()
+            .into_iter()
+            .flat_map(|first| (*first..).zip(self.read_file(*first)));
+        let wanted = from..later.first().copied().unwrap_or(u64::MAX);
+        items
+            .filter(|(number, _)| wanted.contains(number))
+            .map(|it| it.1)
+            .collect()
+    }
+
+    /// Whether a file begins with these items, with the right header and checksums.
+    #[must_use]
+    pub fn begins_with(&self, first: u64, items: &[Vec<u8>]) -> bool {
+        read_or_empty(&self.path_of(first, "items")).starts_with(&encode(items))
+    }
+
+    /// The stamps of a file and of its names.
+    #[must_use]
+    pub fn stamps(&self, first: u64) -> [FileStamp; 2] {
+        ["items", "names"].map(|ending| {
+            let found = fs::metadata(self.path_of(first, ending)).ok();
+            FileStamp(found.map(|it| (it.ino(), it.len(), it.ctime(), it.ctime_nsec())))
+        })
+    }
+
+    /// Creates or replaces a file at once, durably, and returns it for appending.
+    ///
+    /// # Errors
+    /// [`StorageError`]: the old file, if any, is unchanged.
+    pub fn write_file(&self, first: u64, items: &[Vec<u8>]) -> Result<File, StorageError> {
+        let (path, new) = (self.path_of(first, "items"), self.path_of(first, "new"));
+        let write = || {
+            fs::create_dir_all(&self.0)?;
+            let mut file = File::create(&new)?;
+            file.write_all(&encode(items))?;
+            file.sync_data()?;
+            fs::rename(&new, &path)?;
+            for folder in [self.0.clone(), self.0.join("..")] {
+                File::open(folder)?.sync_all()?;
+            }
+            Ok(file)
+        };
+        write().map_err(failed("write", &path))
+    }
+
+    /// Deletes a file with its names.
+    ///
+    /// # Errors
+    /// [`StorageError`]: it is still there.
+    pub fn delete(&self, first: u64) -> Result<(), StorageError> {
+        for path in ["names", "items"].map(|ending| self.path_of(first, ending)) {
+            match fs::remove_file(&path) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                    return Err(failed("delete", &path)(error));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
