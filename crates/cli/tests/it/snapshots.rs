@@ -256,7 +256,14 @@ fn snapshots_go_where_people_point_and_are_for_their_owner_only() {
     names.sort();
     assert_eq!(
         names,
-        ["identity", "log", "lost+found", "origin", "snapshots"]
+        [
+            "identity",
+            "log",
+            "lost+found",
+            "origin",
+            "record",
+            "snapshots"
+        ]
     );
     assert!(at("mounted").is_symlink());
 }

@@ -11,7 +11,8 @@ use quorate_coord::{
 };
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    AccessRole, Action, ApprovalRule, ChangeNumber, ClusterTime, NodeAdmission, TransferMode,
+    AccessRole, Action, ApprovalRule, ChangeNumber, ClusterTime, NodeAdmission, ShardOrder,
+    TransferMode,
 };
 
 use super::roles_are_obeyed::Roles;
@@ -53,6 +54,29 @@ fn governed(command: &Command) -> Option<(Action, &str)> {
             ..
         } => (Action::Drain, ""),
         Command::Access { .. } | Command::Names(_) => (Action::ChangeAccess, ""),
+        _ => return None,
+    })
+}
+
+/// The action whose effect a command may have too. The world `teams` checks when it must count.
+fn side_effect(command: &Command) -> Option<Action> {
+    Some(match command {
+        Command::Access {
+            change: AccessChange::Require { action, .. },
+        } => *action,
+        Command::StartOperation { .. }
+        | Command::SteerShards {
+            order: ShardOrder::Drain { .. },
+        } => Action::Drain,
+        Command::CreateGroups { .. }
+        | Command::UpdateGroup { .. }
+        | Command::DeleteGroup { .. }
+        | Command::Transfer { .. }
+        | Command::RevokeSession { .. }
+        | Command::CreateShards { .. }
+        | Command::SteerShards {
+            order: ShardOrder::Change { .. } | ShardOrder::Delete { .. },
+        } => Action::ForcedTransfer,
         _ => return None,
     })
 }
@@ -151,8 +175,19 @@ impl Approvals {
         let rule = governed.and_then(|(action, on)| Some((*self.rules.get(&action)?, on)));
         match (outcome, rule) {
             (Ok(_), Some(_)) => return Some("nobody approved it"),
-            (Err(Rejection::NeedsApproval { .. }), None) => return Some("it needs no approval"),
-            (Err(Rejection::NeedsApproval { change, .. }), Some((rule, on))) => {
+            (
+                Err(Rejection::NeedsApproval {
+                    change, missing, ..
+                }),
+                named,
+            ) => {
+                let side = side_effect(command).and_then(|it| self.rules.get(&it).copied());
+                let Some((mut rule, on)) = named.or(side.map(|it| (it, ""))) else {
+                    return Some("it needs no approval");
+                };
+                if side.is_some_and(|it| it.approvals == *missing) {
+                    rule.approvals = rule.approvals.max(*missing);
+                }
                 let by = envelope.principal.to_string();
                 let until = now.plus_ms(rule.within_ms);
                 self.waiting.entry(*change).or_insert_with(|| Asked {
