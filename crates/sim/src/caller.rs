@@ -480,12 +480,7 @@ impl World {
             .get(&group)
             .copied()
             .unwrap_or(Known::Gone);
-        let mut spec = self.draw_spec(caller);
-        // Another policy could wait for approvals, and take effect behind the only writer's back.
-        let current = self.checkers.full.state().group(&name);
-        if let Some(current) = current.filter(|_| self.setup.is_guarded) {
-            spec.policy = current.spec.policy;
-        }
+        let spec = self.draw_spec(caller);
         match known {
             Known::Gone => Command::CreateGroups {
                 groups: vec![(name, spec)],
@@ -570,6 +565,10 @@ impl World {
             self.loose_sessions.push(*session);
         }
         let Some(group) = done.writes else { return };
+        if matches!(outcome, Err(Rejection::NeedsApproval { .. })) {
+            self.shared_groups.insert(group);
+        }
+        let is_shared = self.shared_groups.contains(&group);
         let before = self.callers[caller]
             .known
             .get(&group)
@@ -583,6 +582,12 @@ impl World {
             })
         };
         let after = match (&proposal.command, outcome) {
+            (_, Err(Rejection::UnknownGroup { .. })) if is_shared => Known::Gone,
+            (_, Err(Rejection::GroupExists { .. } | Rejection::RevisionMismatch { .. }))
+                if is_shared =>
+            {
+                Known::Exists(None)
+            }
             (
                 Command::CreateGroups { .. } | Command::UpdateGroup { .. },
                 Ok(Reply::Done { revision }),
@@ -616,6 +621,7 @@ impl World {
         };
         self.callers[caller].known.insert(group, after);
         let fate = match after {
+            _ if is_shared => Fate::Unknown,
             Known::Gone => Fate::Gone,
             Known::Exists(Some(revision)) => Fate::Exists { revision },
             Known::Exists(None) => Fate::Unknown,

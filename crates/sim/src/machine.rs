@@ -124,6 +124,8 @@ pub(crate) struct Running {
     pub(crate) key_watches: crate::key_watch::Watches,
     /// A snapshot is being saved.
     pub(crate) saving: bool,
+    /// This process has sent a snapshot, and so may defer its next one.
+    pub(crate) has_sent_snapshot: bool,
     /// Messages sent to peers, counted since the given moment.
     pub(crate) sent: (Moment, u64),
     /// The membership that its replica last reported, and whether it is committed.
@@ -398,6 +400,9 @@ impl World {
                 offset,
                 through,
             } => {
+                self.running(server)
+                    .expect("it is running")
+                    .has_sent_snapshot = true;
                 let (tag, numbers) = note(3, meta.last.index.0, offset);
                 self.trace.note(now, tag, numbers, || {
                     format!("s{} send snapshot to {to} from {offset}", server + 1)

@@ -244,10 +244,15 @@ impl World {
         let snapshot = consensus.snapshot().last.index;
         let applied = replica.applied();
         if !running.saving && !replica.is_witness() {
+            let deferral = if running.has_sent_snapshot { 3 } else { 1 };
             count(
                 "entries applied since a snapshot, none being saved",
                 applied.0 - snapshot.0,
-                setup.snapshot_entries_of(server).max(1) - 1,
+                setup
+                    .snapshot_entries_of(server)
+                    .max(1)
+                    .saturating_mul(deferral)
+                    - 1,
             );
         }
         let uncommitted = consensus.entries(replica.commit().next(), replica.last_index());

@@ -288,6 +288,7 @@ impl World {
             feed: crate::watch::ring(&mut self.random),
             key_watches,
             saving: false,
+            has_sent_snapshot: false,
             members_told: None,
             sent: (self.now, 0),
             peer_levels: Vec::new(),

@@ -200,6 +200,8 @@ pub struct World {
     pub(crate) kv_key: usize,
     /// Sessions without a node, which callers opened.
     pub(crate) loose_sessions: Vec<SessionKey>,
+    /// Groups with a change that waited for approval. An approver is then a second writer.
+    pub(crate) shared_groups: std::collections::BTreeSet<usize>,
     /// Links cut by each fault of the plan.
     pub(crate) cuts: Vec<(usize, Vec<(usize, usize)>)>,
     /// The fault that will cut off the next elected server.
@@ -283,6 +285,7 @@ impl World {
             key_tag: 0,
             kv_key: crate::caller::keys::GROUPS,
             loose_sessions: Vec::new(),
+            shared_groups: Default::default(),
             cuts: Vec::new(),
             cut_winner: None,
             snapshot_cuts: Vec::new(),

@@ -261,7 +261,7 @@ fn keeps_deleted(ops: &[&KvOp]) -> bool {
     for op in ops {
         match op {
             KvOp::DeleteRange(it) if it.range.range_end.is_empty() => {
-                keys.extend([it.range.key.as_bytes()])
+                keys.extend([it.range.key.as_bytes()]);
             }
             KvOp::DeleteRange(it) => ranges.push(&it.range),
             KvOp::Put(put)

@@ -61,9 +61,6 @@ fn governed(command: &Command) -> Option<(Action, &str)> {
 /// The action whose effect a command may have too. The world `teams` checks when it must count.
 fn side_effect(command: &Command) -> Option<Action> {
     Some(match command {
-        Command::Access {
-            change: AccessChange::Require { action, .. },
-        } => *action,
         Command::StartOperation { .. }
         | Command::SteerShards {
             order: ShardOrder::Drain { .. },
@@ -149,7 +146,10 @@ impl Approvals {
                 self.decided(envelope, *change, decision, reply, roles)
             }
             (Command::Decide { .. }, Err(_)) => None,
-            (command, outcome) => self.ordered(envelope, command, outcome, roles, now),
+            (command, outcome) => {
+                let has_effects = before.feature_level().0 >= 3;
+                self.ordered(envelope, command, outcome, (roles, has_effects), now)
+            }
         };
         wrong.map_or(Ok(()), |wrong| {
             Err(Violation {
@@ -163,31 +163,57 @@ impl Approvals {
         })
     }
 
+    /// The rules that a command removes or weakens. All simulated rules name the same role.
+    fn weakened_by(&self, command: &Command) -> impl Iterator<Item = ApprovalRule> {
+        let is_weakened = move |of: &Action, old: &ApprovalRule| match command {
+            Command::Access {
+                change: AccessChange::Disable,
+            } => true,
+            Command::Access {
+                change: AccessChange::Require { action, rule },
+            } => {
+                action == of
+                    && rule.is_none_or(|it| {
+                        it.approvals < old.approvals || it.within_ms > old.within_ms
+                    })
+            }
+            _ => false,
+        };
+        self.rules
+            .iter()
+            .filter(move |(of, old)| is_weakened(of, old))
+            .map(|(_, it)| *it)
+    }
+
+    /// `has_effects`: whether a command's side effects count, as from feature level 3 on.
     fn ordered(
         &mut self,
         envelope: &Envelope,
         command: &Command,
         outcome: &Outcome,
-        roles: &Roles,
+        (roles, has_effects): (&Roles, bool),
         now: ClusterTime,
     ) -> Option<&'static str> {
-        let governed = governed(command).filter(|_| roles.is_on());
-        let rule = governed.and_then(|(action, on)| Some((*self.rules.get(&action)?, on)));
-        match (outcome, rule) {
+        let rule_of = |action: Action| self.rules.get(&action).copied();
+        let (named, on) = governed(command).map_or((None, ""), |(it, on)| (rule_of(it), on));
+        let rules = self
+            .weakened_by(command)
+            .filter(|_| has_effects)
+            .chain(named);
+        let needed = rules
+            .filter(|_| roles.is_on())
+            .reduce(|one, other| ApprovalRule {
+                approvals: one.approvals.max(other.approvals),
+                within_ms: one.within_ms.min(other.within_ms),
+                ..one
+            });
+        match (outcome, needed) {
             (Ok(_), Some(_)) => return Some("nobody approved it"),
-            (
-                Err(Rejection::NeedsApproval {
-                    change, missing, ..
-                }),
-                named,
-            ) => {
-                let side = side_effect(command).and_then(|it| self.rules.get(&it).copied());
-                let Some((mut rule, on)) = named.or(side.map(|it| (it, ""))) else {
+            (Err(Rejection::NeedsApproval { change, .. }), _) => {
+                let possible = side_effect(command).filter(|_| has_effects && roles.is_on());
+                let Some(rule) = needed.or(possible.and_then(rule_of)) else {
                     return Some("it needs no approval");
                 };
-                if side.is_some_and(|it| it.approvals == *missing) {
-                    rule.approvals = rule.approvals.max(*missing);
-                }
                 let by = envelope.principal.to_string();
                 let until = now.plus_ms(rule.within_ms);
                 self.waiting.entry(*change).or_insert_with(|| Asked {

@@ -4,8 +4,8 @@
 //! - appends in flight to one peer: `appends_in_flight_max`;
 //! - uncommitted bytes at a leader: `uncommitted_bytes_max`, or what earlier leaders left, plus one
 //!   proposal;
-//! - entries in memory: those applied since the last snapshot was ordered (`snapshot_entries`),
-//!   `snapshot_retain` before it, and those not applied yet;
+//! - entries in memory: those applied since the last snapshot was ordered (`snapshot_entries`, or
+//!   three times that at the sender of one), `snapshot_retain` before it, and the unapplied ones;
 //! - batches and events in the ring that streams read: its limits;
 //! - past tenures and cool-downs of a group: `HISTORY_MAX` and `COOLDOWNS_MAX`;
 //! - messages that wait for a sync: those of a few heartbeats and the appends in flight.
