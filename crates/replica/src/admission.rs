@@ -5,6 +5,7 @@
 //! class, and stays fast because little else is under way.
 
 mod queue;
+mod turns;
 
 use std::time::Duration;
 

@@ -148,6 +148,23 @@ impl Pending {
         }
     }
 
+    /// Queues the harmless calls to a leader again: a replaced connection may have lost them, or
+    /// their answers. Commands are never repeated, since a restarted leader would not know them.
+    pub(crate) fn repeat_forwarded(&mut self, leader: ReplicaId) {
+        let repeated = self.forwarded.extract_if(.., |_, it| {
+            it.leader == leader
+                && matches!(
+                    it.request,
+                    Request::KeepAlive { .. } | Request::Read | Request::SessionAge { .. }
+                )
+        });
+        self.queued.extend(repeated.map(|(call, it)| Queued {
+            origin: Origin::Local(call),
+            request: it.request,
+            deadline: it.deadline,
+        }));
+    }
+
     /// Sends the gathered calls and answers.
     pub(crate) fn flush(
         &mut self,

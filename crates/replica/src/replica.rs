@@ -136,6 +136,7 @@ impl Replica {
             Input::Tick => self.consensus.on_tick(now, &mut orders),
             Input::PeerConnected { peer } => {
                 self.relay.connected(peer);
+                self.pending.repeat_forwarded(peer);
                 let last = self.last_index();
                 if let Some(serving) = self.serving_mut() {
                     serving.renewal.connected(peer, last);

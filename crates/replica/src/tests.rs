@@ -425,6 +425,21 @@ fn any_server_takes_a_keep_alive_and_a_command_and_a_read() {
 }
 
 #[test]
+fn a_keep_alive_that_a_connection_lost_is_sent_again_on_the_next() {
+    let mut cluster = Cluster::of(3);
+    let session = cluster.open("n1");
+    let (peer, follower) = (cluster.leader(), cluster.follower());
+    let call = cluster.call(follower, Request::KeepAlive { session, seq: 1 });
+    cluster.network.clear();
+    cluster.step(follower, Input::PeerConnected { peer });
+    cluster.deliver();
+    assert!(!matches!(
+        cluster.answers[&call],
+        Response::Refused(_) | Response::Unknown
+    ));
+}
+
+#[test]
 fn a_leader_cut_off_from_the_quorum_answers_no_keep_alive_and_its_calls_end_as_unknown() {
     let mut cluster = Cluster::of(3);
     cluster.run(ms(1_000));

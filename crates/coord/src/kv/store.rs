@@ -123,6 +123,12 @@ impl KvStore {
         self.index.size_bytes
     }
 
+    /// How many keys have a lease.
+    #[must_use]
+    pub fn leased_key_count(&self) -> usize {
+        self.index.leases.len()
+    }
+
     /// Deletes a lease's keys at one revision and in key order, as etcd does. `false` if it had
     /// none.
     pub(crate) fn end_lease(&mut self, lease: u64) -> bool {

@@ -1,11 +1,13 @@
 //! A fair queue in front of a limited capacity. It has no clock and no async.
 //!
-//! This is self-clocked fair queuing: a request's tag is its cost on top of its caller's last tag,
-//! and the lowest tag goes first. So a quiet caller passes a flood without being known in advance.
+//! Users take turns, and a user's connections take its turns.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 
 use quorate_types::Principal;
+
+use super::turns::{Head, Turns};
 
 /// A small request that has to run alone is charged only this much, or any flood would starve it.
 const CHARGE_MAX: u64 = 64 << 10;
@@ -16,11 +18,11 @@ pub struct Flow {
     /// The user.
     pub user: Principal,
     /// The client's address; `None` for the server's own calls.
-    pub address: Option<std::net::SocketAddr>,
+    pub address: Option<SocketAddr>,
 }
 
-/// A place in the queue: the tag, and the order of arrival.
-pub type Ticket = (u64, u64);
+/// A place in the queue: the order of arrival.
+pub type Ticket = u64;
 
 /// What one request takes.
 #[derive(Clone, Copy, Debug)]
@@ -40,8 +42,47 @@ struct Waiter<T> {
 
 #[derive(Debug, Default)]
 struct Backlog {
-    requests: usize,
-    last_tag: u64,
+    requests: BTreeSet<Head>,
+    bytes: u64,
+}
+
+/// One user's waiters, by connection.
+#[derive(Debug, Default)]
+struct User {
+    backlogs: BTreeMap<Option<SocketAddr>, Backlog>,
+    turns: Turns<Option<SocketAddr>>,
+    /// Each backlog's bytes, and its newest request.
+    by_size: BTreeSet<(u64, Ticket)>,
+    bytes: u64,
+}
+
+impl User {
+    fn edit(
+        &mut self,
+        address: Option<SocketAddr>,
+        was_served: bool,
+        edit: impl FnOnce(&mut Backlog),
+    ) {
+        let size_of = |it: &Backlog| Some((it.bytes, it.requests.last()?.ticket));
+        let backlog = self.backlogs.entry(address).or_default();
+        if let Some(size) = size_of(backlog) {
+            self.by_size.remove(&size);
+        }
+        self.bytes -= backlog.bytes;
+        edit(backlog);
+        self.bytes += backlog.bytes;
+        self.by_size.extend(size_of(backlog));
+        self.turns
+            .set(address, backlog.requests.first().copied(), was_served);
+        if backlog.requests.is_empty() {
+            self.backlogs.remove(&address);
+        }
+    }
+}
+
+fn head_of(ticket: Ticket, cost: Cost) -> Head {
+    let charge = cost.units.min(cost.bytes.max(CHARGE_MAX));
+    Head { ticket, charge }
 }
 
 /// The waiters of one class, each with a `T` that wakes it.
@@ -54,12 +95,11 @@ pub struct FairQueue<T> {
     /// The units that may be in use at once.
     pub capacity: u64,
     used: u64,
-    /// The tag of the request that was admitted last.
-    tag: u64,
+    turns: Turns<Principal>,
     arrivals: u64,
     waiting: BTreeMap<Ticket, Waiter<T>>,
     waiting_bytes: u64,
-    users: BTreeMap<Principal, BTreeMap<Option<std::net::SocketAddr>, Backlog>>,
+    users: BTreeMap<Principal, User>,
 }
 
 impl<T> FairQueue<T> {
@@ -69,7 +109,7 @@ impl<T> FairQueue<T> {
         Self {
             capacity,
             used: 0,
-            tag: 0,
+            turns: Turns::default(),
             arrivals: 0,
             waiting: BTreeMap::new(),
             waiting_bytes: 0,
@@ -94,53 +134,60 @@ impl<T> FairQueue<T> {
         self.used -= cost.units;
     }
 
+    fn edit(&mut self, flow: Flow, was_served: bool, edit: impl FnOnce(&mut Backlog)) {
+        let user = self.users.entry(flow.user.clone()).or_default();
+        user.edit(flow.address, was_served, edit);
+        let next = user.turns.first();
+        if next.is_none() {
+            self.users.remove(&flow.user);
+        }
+        self.turns.set(flow.user, next, was_served);
+    }
+
     /// Adds a waiter.
     pub fn push(&mut self, flow: Flow, cost: Cost, waker: T) -> Ticket {
-        let flows = self.users.entry(flow.user.clone()).or_default();
-        flows.entry(flow.address).or_default();
-        let sharers = flows.len() as u64;
-        let backlog = flows.get_mut(&flow.address).expect("it was just added");
-        let tag =
-            backlog.last_tag.max(self.tag) + cost.units.min(cost.bytes.max(CHARGE_MAX)) * sharers;
-        backlog.last_tag = tag;
-        backlog.requests += 1;
         self.arrivals += 1;
+        let ticket = self.arrivals;
+        self.edit(flow.clone(), false, |backlog| {
+            backlog.requests.insert(head_of(ticket, cost));
+            backlog.bytes += cost.bytes;
+        });
         self.waiting_bytes += cost.bytes;
-        let ticket = (tag, self.arrivals);
         self.waiting.insert(ticket, Waiter { flow, cost, waker });
         ticket
     }
 
     /// Admits the next waiter if it fits.
     pub fn pop(&mut self) -> Option<T> {
-        let (&ticket, next) = self.waiting.first_key_value()?;
-        if !self.fits(next.cost) {
-            return None;
-        }
-        (self.tag, self.used) = (ticket.0, self.used + next.cost.units);
-        self.remove(ticket)
+        let ticket = self.turns.first()?.ticket;
+        let cost = Some(self.waiting[&ticket].cost).filter(|it| self.fits(*it))?;
+        self.used += cost.units;
+        self.take(ticket, true)
     }
 
     /// Takes a waiter out; `None` if it was admitted or removed before.
     pub fn remove(&mut self, ticket: Ticket) -> Option<T> {
+        self.take(ticket, false)
+    }
+
+    fn take(&mut self, ticket: Ticket, is_served: bool) -> Option<T> {
         let Waiter { flow, cost, waker } = self.waiting.remove(&ticket)?;
         self.waiting_bytes -= cost.bytes;
-        let flows = self.users.get_mut(&flow.user).expect("it has a waiter");
-        let backlog = flows.get_mut(&flow.address).expect("it has a waiter");
-        backlog.requests -= 1;
-        if backlog.requests == 0 {
-            flows.remove(&flow.address);
-        }
-        if flows.is_empty() {
-            self.users.remove(&flow.user);
-        }
+        self.edit(flow, is_served, |backlog| {
+            backlog.requests.remove(&head_of(ticket, cost));
+            backlog.bytes -= cost.bytes;
+        });
         Some(waker)
     }
 
-    /// While waiters take more than `bytes_max`, takes out the one that would be served last.
+    /// While waiters take more than `bytes_max`, takes out the newest of the heaviest user's
+    /// heaviest connection.
     pub fn shed(&mut self, bytes_max: u64) -> Option<T> {
-        let (&last, _) = self.waiting.last_key_value()?;
-        (self.waiting_bytes > bytes_max).then(|| self.remove(last))?
+        if self.waiting_bytes <= bytes_max {
+            return None;
+        }
+        let heaviest = self.users.values().max_by_key(|it| it.bytes)?;
+        self.remove(heaviest.by_size.last()?.1)
     }
 
     /// How many requests wait.
@@ -152,9 +199,9 @@ impl<T> FairQueue<T> {
     /// Each flow that waits, with the number of its requests.
     pub fn backlogs(&self) -> impl Iterator<Item = (Flow, usize)> {
         self.users.iter().flat_map(|(user, flows)| {
-            flows.iter().map(|(&address, backlog)| {
+            flows.backlogs.iter().map(|(&address, backlog)| {
                 let user = user.clone();
-                (Flow { user, address }, backlog.requests)
+                (Flow { user, address }, backlog.requests.len())
             })
         })
     }
@@ -203,6 +250,19 @@ mod tests {
         let count = |user| served.iter().filter(|it| **it == user).count();
         let units = [count("many"), count("one"), 10 * count("large")];
         assert!(units.iter().all(|it| it.abs_diff(400) <= 10), "{units:?}");
+    }
+
+    #[test]
+    fn refused_requests_leave_no_debt() {
+        for connections in [1, 1_000] {
+            let mut queue = FairQueue::new(1);
+            (0..100).for_each(|_| _ = queue.push(flow("b", 1), ONE, "b"));
+            let burst: Vec<_> = (0..1_000)
+                .map(|at| queue.push(flow("a", at % connections), ONE, "a"))
+                .collect();
+            burst[..990].iter().for_each(|it| _ = queue.remove(*it));
+            assert_eq!(serve(&mut queue, 4), ["b", "a", "b", "a"]);
+        }
     }
 
     #[test]

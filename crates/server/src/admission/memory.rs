@@ -13,6 +13,8 @@ use super::lag::Lag;
 const SHORT_PERCENT: u64 = 65;
 const CRITICAL_PERCENT: u64 = 80;
 const EXHAUSTED_PERCENT: u64 = 87;
+/// What the deletion of a leased key adds to the history and to the versions in use.
+const EXPIRY_BYTES: u64 = 384;
 /// Version 1 of cgroups writes "no limit" as a number above this.
 const UNLIMITED: u64 = 1 << 60;
 
@@ -41,6 +43,8 @@ pub(crate) struct Memory {
     pub(super) unsent: Arc<AtomicUsize>,
     /// The last reading. Memory that an answer has freed stays with the process at first.
     resident: AtomicU64,
+    /// What the end of all leases would add. That cannot be refused, so writes leave room for it.
+    reserved: AtomicU64,
     peers: PeerFullness,
     /// Apply lag, which is reported to peers in the same byte as memory use.
     pub(super) lag: Lag,
@@ -53,6 +57,7 @@ impl Memory {
             used: AtomicU64::new(0),
             unsent: Arc::default(),
             resident: AtomicU64::new(0),
+            reserved: AtomicU64::new(0),
             peers: PeerFullness::default(),
             lag: Lag::default(),
         }
@@ -84,12 +89,25 @@ impl Memory {
         estimate.max(self.resident.load(Ordering::Relaxed))
     }
 
-    fn percent(&self) -> u64 {
-        (self.limit()).map_or(0, |limit| self.in_use() * 100 / limit.max(1))
+    pub(super) fn note_leased_keys(&self, count: usize) {
+        self.reserved
+            .store(count as u64 * EXPIRY_BYTES, Ordering::Relaxed);
+    }
+
+    fn with_reserve(&self) -> u64 {
+        self.in_use() + self.reserved.load(Ordering::Relaxed)
+    }
+
+    fn percent(&self, bytes: u64) -> u64 {
+        (self.limit()).map_or(0, |limit| bytes * 100 / limit.max(1))
     }
 
     pub(super) fn pressure(&self) -> Pressure {
-        match self.percent() {
+        self.pressure_at(self.in_use())
+    }
+
+    fn pressure_at(&self, bytes: u64) -> Pressure {
+        match self.percent(bytes) {
             EXHAUSTED_PERCENT.. => Pressure::Exhausted,
             CRITICAL_PERCENT.. => Pressure::Critical,
             SHORT_PERCENT.. => Pressure::Short,
@@ -100,6 +118,10 @@ impl Memory {
     /// The pressure on writes, which every server has to store.
     pub(super) fn write_pressure(&self) -> Pressure {
         self.pressure()
+            .max(
+                self.pressure_at(self.with_reserve())
+                    .min(Pressure::Critical),
+            )
             .max(match self.peers.highest(Instant::now()) {
                 Fullness::Roomy => Pressure::None,
                 Fullness::Tight => Pressure::Short,
@@ -110,7 +132,8 @@ impl Memory {
     /// The byte that tells a peer how full memory is.
     pub(crate) fn report(&self) -> u8 {
         let now = Instant::now();
-        (self.peers).encode(Fullness::at_percent(self.percent()), now) | self.lag.encode(now)
+        (self.peers).encode(Fullness::at_percent(self.percent(self.with_reserve())), now)
+            | self.lag.encode(now)
     }
 
     /// Takes a peer's [`report`](Self::report).
@@ -143,13 +166,18 @@ impl Memory {
 
     /// Describes a shortage for people.
     pub(super) fn shortage(&self) -> Option<String> {
-        if self.write_pressure() > self.pressure() {
+        let own = self.pressure_at(self.with_reserve());
+        if self.write_pressure() > own {
             return Some("another server's or a witness's memory is short".into());
         }
-        let limit = self.limit().filter(|_| self.pressure() > Pressure::None)?;
+        let limit = self.limit().filter(|_| own > Pressure::None)?;
+        let reserved = match self.reserved.load(Ordering::Relaxed) >> 20 {
+            0 => String::new(),
+            mib => format!(", and {mib} reserved for the end of leases"),
+        };
         let used = self.in_use();
         Some(format!(
-            "memory is short, with {} of {} MiB in use",
+            "memory is short, with {} of {} MiB in use{reserved}",
             used >> 20,
             limit >> 20
         ))
@@ -223,6 +251,18 @@ fn limit_files(root: &Path, line: &str) -> Vec<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn writes_leave_room_for_the_end_of_all_leases() {
+        let memory = Memory::with_limit(Some(512 << 20));
+        memory.note(250 << 20);
+        memory.note_leased_keys(500_000);
+        assert_eq!(
+            (memory.pressure(), memory.write_pressure()),
+            (Pressure::None, Pressure::Critical)
+        );
+        assert!(memory.shortage().unwrap().contains("183 reserved"));
+    }
 
     #[test]
     fn the_lowest_limit_on_the_way_to_the_root_counts_in_both_versions() {

@@ -40,6 +40,7 @@ async fn follow_memory(api: &ApiState) {
         while began.elapsed() < LIMIT_INTERVAL {
             let used = resident_bytes().unwrap_or(0);
             memory.note(used);
+            memory.note_leased_keys(api.publisher.version().state.kv().leased_key_count());
             // No flood takes 4 GiB within the longer interval.
             let is_far = memory.limit().is_none_or(|limit| limit > used + (4 << 30));
             sleep(if is_far {

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_coord::Command;
+use quorate_coord::kv::KvOp;
+use quorate_coord::{Command, State};
 use quorate_replica::admission::{Class, WriteCost};
 use quorate_replica::{Proposal, Refusal, Request, Response, Status};
 use quorate_types::{LogIndex, Revision};
@@ -23,6 +24,21 @@ pub(crate) struct Calls {
     pub(crate) admission: Arc<Admission>,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) metrics: Arc<Metrics>,
+}
+
+/// Whether a command may release a lock. Refusing that would block other users.
+fn releases(command: &Command, state: &State) -> bool {
+    match command {
+        Command::RevokeLease { .. } => true,
+        Command::Kv {
+            op: KvOp::DeleteRange(delete),
+            ..
+        } => {
+            let found = state.kv().get(delete.range.key.as_bytes());
+            delete.range.range_end.is_empty() && found.is_some_and(|it| it.lease != 0)
+        }
+        _ => false,
+    }
 }
 
 impl Calls {
@@ -84,11 +100,15 @@ impl Calls {
             return Ok(None);
         };
         let user = match &proposal.command {
-            Command::Kv { caller, .. } | Command::GrantLease { caller, .. } => caller.as_ref(),
+            Command::Kv { caller, .. }
+            | Command::GrantLease { caller, .. }
+            | Command::RevokeLease { caller, .. } => caller.as_ref(),
             _ => None,
         };
         let user = sharer(user, &proposal.principal);
-        self.admission.check_rate(&version.state, user.as_str())?;
+        if !releases(&proposal.command, &version.state) {
+            self.admission.check_rate(&version.state, user.as_str())?;
+        }
         // A waiting call must not keep an old version in memory.
         drop(version);
         let seat = self.admission.admit_write(&user, cost);

@@ -107,7 +107,14 @@ impl Kv for Etcd {
             }
         }
         let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
+        // A waiting read must not keep an old version in memory. A newer one is as linearizable.
+        drop(version);
+        let (publisher, reader) = (Arc::clone(&self.api.publisher), caller.clone());
         self.aside(&caller, move || {
+            let version = publisher.version();
+            check_rights(&version.state, &reader, &KvOp::Range(range.clone()))?;
+            let revision = convert::signed(version.state.kv().revision());
+            let header = pb::ResponseHeader { revision, ..header };
             let reply = version
                 .state
                 .kv()

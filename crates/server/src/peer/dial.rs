@@ -53,6 +53,8 @@ const TRY_AGAIN_REACHED: Duration = Duration::from_secs(1);
 /// An idle connection still asks this often, to measure the round trip; more often at first.
 const ASK_IDLE: Duration = Duration::from_secs(10);
 const ASK_IDLE_YOUNG: Duration = Duration::from_millis(500);
+/// A peer that was only paused answers on both connections, and the old one has calls in it.
+const LAST_CHANCE: Duration = Duration::from_millis(50);
 const MESSAGES_PER_WRITE: usize = 64;
 /// A write ends at this size, even if more messages wait.
 const WRITE_BYTES: usize = 1024 * 1024;
@@ -372,6 +374,9 @@ impl Dialler {
                 () = pulse.calm() => {}
                 reached = self.reach(random, &mut said) => match reached {
                     Ok(connection) => {
+                        if timeout(LAST_CHANCE, pulse.calm()).await.is_ok() {
+                            continue;
+                        }
                         tracing::info!(peer = self.peer.0, "replacing a connection on which the peer does not answer");
                         return connection;
                     }

@@ -36,7 +36,7 @@ pub(crate) struct Link {
 struct Queue {
     messages: VecDeque<PeerMessage>,
     open: bool,
-    /// Calls from before the connection was open, and when they came.
+    /// Calls and answers from before the connection was open, and when they came.
     early: VecDeque<(Instant, PeerMessage)>,
 }
 
@@ -64,7 +64,10 @@ impl Link {
     pub(super) fn push(&self, message: PeerMessage) {
         let mut queue = self.lock();
         if !queue.open {
-            if matches!(message, PeerMessage::Forward { .. }) {
+            if matches!(
+                message,
+                PeerMessage::Forward { .. } | PeerMessage::Answers { .. }
+            ) {
                 if queue.early.len() == EARLY_MAX {
                     queue.early.pop_front();
                     self.dropped.increment(1);
