@@ -16,10 +16,12 @@ const WRITE_BYTES_MAX: usize = 16 << 20;
 const BATCH_BYTES: usize = 1 << 20;
 /// How many numbers a dry run remembers.
 const ASSUMED_MAX: usize = 100_000;
+const UNFIT: &str = "its rule cannot merge this command";
 
 /// Plans a tail's writes in batches.
 ///
-/// [`push`](Self::push) every write of the tail in order, as long as the batch
+/// First [`survey`](Self::survey) the whole tail. Then
+/// [`push`](Self::push) every write of it in order, as long as the batch
 /// [`has_room`](Self::has_room). Then give the [`steps`](Self::steps) to the leader, and its
 /// verdicts to [`finish`](Self::finish). Never store a verdict as known before the leader's
 /// replicas have it. After a failure, begin again: the leader's ledger keeps a write from being
@@ -29,6 +31,8 @@ pub struct Merger {
     order: DivergenceOrder,
     history: Vec<DataPosition>,
     held: KeyFilter,
+    /// Keys from which the tail removes something, in a way that their rule cannot merge.
+    undone: KeyFilter,
     /// A dry run's numbers, by [`cell_of`].
     assumed: BTreeMap<u64, f64>,
     steps: Vec<Step>,
@@ -51,10 +55,22 @@ impl Merger {
             order,
             history,
             held: KeyFilter::default(),
+            undone: KeyFilter::default(),
             assumed: BTreeMap::new(),
             steps: Vec::new(),
             verdicts: Vec::new(),
             batch_bytes: 0,
+        }
+    }
+
+    /// Notes what a write undoes, such as an expired key's deletion. Merging the earlier writes
+    /// without it would bring that data back for good.
+    pub fn survey(&mut self, write: &Write) {
+        for change in write.changes.iter().filter(|it| it.effect == Effect::Other) {
+            let is_held = self.strategy(change, 0) == Err(UNFIT);
+            if is_held && !write.is_merge && !write.position.is_in(&self.history) {
+                self.undone.insert(change);
+            }
         }
     }
 
@@ -162,8 +178,11 @@ impl Merger {
             (strategy, _) => strategy == Strategy::Unchanged && rule.bounds() == [None, None],
         };
         match change.expires_at_ms {
-            _ if !fits => Err("its rule cannot merge this command"),
+            _ if !fits => Err(UNFIT),
             Some(at_ms) if at_ms <= now_ms => Err("its key has expired, or the tail deletes it"),
+            _ if self.undone.contains(change) => {
+                Err("its rule cannot merge another write to its key, which may undo it")
+            }
             _ => Ok(rule.merge),
         }
     }
@@ -254,7 +273,7 @@ mod tests {
     fn dry_run_follows_rules_bounds_and_held_keys() {
         use Effect::{Add, Assign, Everything, Other};
         use Outcome::{Discarded, Held, Merged, Superseded};
-        let cases: [(&[(&str, Effect)], Outcome); 16] = [
+        let cases: [(&[(&str, Effect)], Outcome); 17] = [
             (&[("stock:a", Add(-1.0))], Superseded), // the history has it
             (&[("stock:a", Add(-3.0)), ("stock:a", Add(1.0))], Merged),
             (&[("stock:b", Add(1.0)), ("stock:a", Add(-1.0))], Held),
@@ -264,6 +283,7 @@ mod tests {
             (&[("stock:checked", Add(1.0))], Held),
             (&[("best", Assign(5.0))], Merged),
             (&[("best", Assign(4.0))], Superseded),
+            (&[("best", Assign(3.0)), ("stock:g", Add(1.0))], Held),
             (&[("cache", Other)], Discarded),
             (&[("cache", Other), ("stock:e", Add(1.0))], Held),
             (&[("user:same", Other)], Merged),

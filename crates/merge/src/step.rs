@@ -238,6 +238,12 @@ fn decide_edits(
             "the leader's value is not lower",
         ));
     }
+    let has_other_rule = edits
+        .iter()
+        .any(|it| it.merge != Strategy::Max && it.change.effect != Effect::Expire);
+    if has_other_rule && edits.iter().zip(&proposals).any(loses) {
+        return Err("the leader's value supersedes only a part of this transaction".into());
+    }
     for edit in edits {
         match (last_number(&proposals, &edit.change), edit.min, edit.max) {
             (Some(it), Some(min), _) if it < min => {

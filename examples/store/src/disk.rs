@@ -97,7 +97,7 @@ impl ReplicaStorage for Disk {
                 "cannot save the writes of a copy that is to be deleted",
             ));
         }
-        for extension in ["log", "confirmed", "led"] {
+        for extension in ["log", "confirmed", "led", "given"] {
             match std::fs::remove_file(self.path(shard).with_extension(extension)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 removed => removed?,

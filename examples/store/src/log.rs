@@ -349,14 +349,7 @@ impl ReplicaLog for Log {
             origin: *origin,
             outcome: *outcome,
         });
-        if from
-            .keys
-            .keys()
-            .all(|key| slots.contains(slot_of(key.as_bytes())))
-        {
-            // A merge deletes that copy, whose writes are in this one.
-            from.note_led(FencingToken::ZERO)?;
-        }
+        from.note_given(self.confirmed)?;
         let changes = [Change::Clear(slots), Change::Format(format)];
         self.write(
             self.position().token,
@@ -408,6 +401,23 @@ mod tests {
         assert_eq!(Log::open(&path).unwrap().entries.len(), 3);
         std::fs::remove_file(&path).unwrap();
         assert_ne!(Log::open(&path).unwrap().data_id(), data);
+    }
+
+    #[test]
+    fn leader_has_a_tail_unless_it_has_confirmed_a_copy_of_all_its_writes() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = |name| Log::open(&directory.path().join(name)).unwrap();
+        let (mut giver, mut receiver) = (open("0.log"), open("1.log"));
+        giver.begin(FencingToken(7)).unwrap();
+        receiver.store_confirmed(Revision(9)).unwrap();
+        receiver
+            .take_slots(Slots { from: 0, to: 1 }, &giver)
+            .unwrap();
+        assert!(giver.own_tenure().is_some());
+        giver.store_confirmed(Revision(9)).unwrap();
+        assert!(giver.own_tenure().is_none());
+        giver.put("a", "1", vec![]).unwrap();
+        assert!(giver.own_tenure().is_some());
     }
 
     #[test]

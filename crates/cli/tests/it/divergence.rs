@@ -276,7 +276,27 @@ fn no_key_expires_before_the_time_with_which_the_tail_ends() {
         commands(&set, new, "ttl best:a; ttl stock:a; ttl n:kept"),
         "-1 -1 -1"
     );
-    assert!(commands(&set, new, "ttl best:b").parse::<i32>().unwrap() > 3000);
+    assert_eq!(commands(&set, new, "get best:b; ttl best:b"), "60 -1");
+}
+
+#[test]
+fn merge_revives_no_deleted_data_halves_no_transaction_and_fills_no_primary() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let tail = "sadd tags guest; del tags; sadd tags root; multi; set best:bid 10; set user:winner ada; exec; incr n:a";
+    let (old, new) = diverge(&mut set, tail);
+    commands(&set, new, "set best:bid 20; config set maxmemory 100kb");
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    divergence(&set, &["merge", "1"]).fails(1, "85 % of `maxmemory`");
+    commands(&set, new, "config set maxmemory 0");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("4 held"));
+    assert_eq!(
+        commands(&set, new, "exists tags user:winner; get n:a"),
+        "0 1"
+    );
 }
 
 #[test]

@@ -226,9 +226,15 @@ impl Manifest {
         if listing == Listing::Outcomes {
             NewFile::create(path.join(UNFINISHED_FILE))?.commit()?;
         }
-        for item in TailReader::open(path, Listing::Outcomes)
-            .map_err(|it| refusal(format!("read the tail: {it}")))?
-        {
+        let read = || {
+            TailReader::open(path, Listing::Outcomes)
+                .map_err(|it| refusal(format!("read the tail: {it}")))
+        };
+        for item in read()? {
+            pass.merger.survey(&item?.0);
+            tokio::task::consume_budget().await;
+        }
+        for item in read()? {
             let (write, known) = item?;
             if !pass.merger.has_room(&write, S::Target::BATCH_CHANGES) {
                 pass.flush().await?;

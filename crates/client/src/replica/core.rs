@@ -326,6 +326,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
     /// # Errors
     /// If the disk fails.
     pub fn give(&mut self, receiver: &mut Self, now: Time) -> io::Result<()> {
+        let replicated = self.acknowledged().map(|it| it.offset);
         let (Some(lead), Some(assignment)) = (&mut self.lead, &self.assignment) else {
             return Ok(());
         };
@@ -344,10 +345,19 @@ impl<L: ReplicaLog> ReplicaCore<L> {
                 receiver.store_version(version)?;
                 receiver.filled = *token;
                 receiver.log.take_slots(*slots, &self.log)?;
-                other.insert(Giving::new(version, receiver.log.position().offset, now))
+                other.insert(Giving::new(
+                    version,
+                    self.log.position().offset,
+                    receiver.log.position().offset,
+                    now,
+                ))
             }
         };
-        let acknowledged = receiver.acknowledged().map(|it| it.offset);
+        // A write that the receiver has, but this shard may still lose, would be merged once more.
+        let acknowledged = receiver
+            .acknowledged()
+            .map(|it| it.offset)
+            .filter(|_| replicated >= Some(giving.source));
         self.has_progressed |= giving.advance(now, acknowledged, &receiver.follower_offsets());
         Ok(())
     }

@@ -22,6 +22,8 @@ pub(super) enum Stage {
 #[derive(Debug)]
 pub(super) struct Giving {
     pub(super) version: Revision,
+    /// The offset in this shard at which the keys were copied.
+    pub(super) source: u64,
     /// The offset in the other shard at which it has all keys.
     barrier: u64,
     began: Time,
@@ -33,9 +35,10 @@ pub(super) struct Giving {
 }
 
 impl Giving {
-    pub(super) fn new(version: Revision, barrier: u64, began: Time) -> Self {
+    pub(super) fn new(version: Revision, source: u64, barrier: u64, began: Time) -> Self {
         Self {
             version,
+            source,
             barrier,
             began,
             stage: Stage::Copying,
@@ -84,7 +87,7 @@ mod tests {
 
     /// The stage after these offsets of two followers, one pair a second. W is 1.
     fn stage_after(offsets: impl IntoIterator<Item = (u64, u64)>) -> Stage {
-        let mut giving = Giving::new(Revision(1), 100, Time(0));
+        let mut giving = Giving::new(Revision(1), 0, 100, Time(0));
         for (second, (a, b)) in (0..).zip(offsets) {
             let now = Time(0) + Duration::from_secs(second);
             giving.advance(now, Some(a.max(b)), &[Some(a), Some(b)]);

@@ -97,6 +97,19 @@ impl Manager {
         Some((address.clone(), seen.at + self.settings.ttl))
     }
 
+    fn replicated(&self, peers: &[Status], own: &Status) -> Option<DataPosition> {
+        let set = &self.hosting.assignment.as_ref()?.set;
+        let members = peers.iter().chain([own]).filter(|it| it.has_vote(set));
+        let mut positions: Vec<_> = members.filter_map(|it| it.position).collect();
+        positions.sort_unstable();
+        let newest = positions.last()?.token;
+        positions
+            .into_iter()
+            .rev()
+            .nth(set.acks as usize)
+            .filter(|it| it.token == newest)
+    }
+
     /// Until W members have joined the primary, a poll can still elect a copy with another history.
     fn final_history(&self, peers: &[Status], own: &Status) -> Option<(Vec<DataPosition>, u32)> {
         let (set, all) = (&self.hosting.assignment.as_ref()?.set, || {
@@ -132,6 +145,7 @@ impl Manager {
                 && !status.is_cut_off
         };
         View {
+            replicated: self.replicated(&peers, &own),
             final_history: self.final_history(&peers, &own),
             checked_at: self.database.checked_at,
             answers_available: peers.iter().chain([&own]).filter(can_answer).count(),

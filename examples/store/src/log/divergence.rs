@@ -5,7 +5,7 @@ use std::io;
 use quorate_client::divergence::{
     self, Effect, Found, Outcome, Scope, Step, TailRange, Verdict, Write,
 };
-use quorate_client::{DataPosition, FencingToken, ShardKey};
+use quorate_client::{DataPosition, FencingToken, Revision, ShardKey};
 
 use super::{Change, Entry, Log, decode, encode};
 use crate::disk::replace_file;
@@ -34,6 +34,19 @@ impl Log {
         )
     }
 
+    /// Notes how far this log went when a split or merge of this version copied its keys.
+    pub(super) fn note_given(&self, version: Revision) -> io::Result<()> {
+        let text = serde_json::to_vec(&(version, self.end()))?;
+        replace_file(&self.path.with_extension("given"), &text)
+    }
+
+    /// Whether all writes are replicated, as they are when a split or merge is confirmed.
+    fn has_given_all(&self) -> bool {
+        let text = std::fs::read(self.path.with_extension("given")).unwrap_or_default();
+        serde_json::from_slice::<(Revision, DataPosition)>(&text)
+            .is_ok_and(|(version, end)| version == self.confirmed && end == self.end())
+    }
+
     /// The last tenure, if this copy led it. It has met no successor since, so the fork may be
     /// anywhere in that. A merge supersedes the writes that have survived.
     pub(crate) fn own_tenure(&self) -> Option<TailRange> {
@@ -42,7 +55,7 @@ impl Log {
             self.end(),
         );
         let fork = self.last_until(DataPosition { offset: 0, ..end });
-        (led == end.token.to_string()).then_some(TailRange {
+        (led == end.token.to_string() && !self.has_given_all()).then_some(TailRange {
             fork,
             end,
             successor: FencingToken::ZERO,

@@ -94,13 +94,18 @@ local function run_check(edits)
 end
 
 local function decide(edits, held)
-  local numbers, loses = {}, true
+  local numbers, loses, is_outbid, has_other_rule = {}, true, false, false
   for _, edit in ipairs(edits) do
     local reason = held[edit.id] and 'an earlier write to its key is not merged' or propose(edit, numbers)
     if reason then return 'h' .. reason end
     loses = loses and edit.loses
+    is_outbid = is_outbid or edit.action == 'max' and edit.loses
+    has_other_rule = has_other_rule or edit.action ~= 'max' and edit.action ~= 'extend'
   end
   if loses then return 's' end
+  if is_outbid and has_other_rule then
+    return "hthe leader's value supersedes only a part of this transaction"
+  end
   for _, edit in ipairs(edits) do
     local number = edit.cell and numbers[edit.cell]
     if number and edit.min and number < edit.min then
@@ -116,9 +121,13 @@ end
 local function apply(edit)
   select_db(edit.db)
   if edit.action == 'extend' then return call('PEXPIREAT', edit.key, ARGV[edit.last], 'GT') end
-  -- Only a key that has none of the leader's data gets a time.
-  local gets_time = edit.expires ~= '' and (ARGV[edit.first] == 'SET' and edit.last == edit.first + 2
-    or call('EXISTS', edit.key) == 0)
+  local expires = edit.expires ~= ''
+  -- Only a key that has none of the leader's data gets a time. Others keep the later one.
+  local gets_time = expires and call('EXISTS', edit.key) == 0
+  if expires and not gets_time and ARGV[edit.first] == 'SET' then
+    call('SET', edit.key, ARGV[edit.first + 2], 'KEEPTTL')
+    return call('PEXPIREAT', edit.key, edit.expires, 'GT')
+  end
   call(unpack(ARGV, edit.first, edit.last))
   if gets_time then call('PEXPIREAT', edit.key, edit.expires) end
 end

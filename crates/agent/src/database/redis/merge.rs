@@ -20,7 +20,10 @@ use crate::resp::{Connection, Frame, Pipeline, text_of};
 const SCRIPT: &str = include_str!("merge.lua");
 /// Time limit for a batch with `merge_check`. Retrying a slower one could cause repeated failovers.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(1);
-const WAIT_MS: &str = "5000";
+const REPLICATION_TIME: Duration = Duration::from_secs(5);
+/// A merge leaves the rest of `maxmemory` to the service, and looks after sending so many bytes.
+const MEMORY_PERCENT_MAX: u64 = 85;
+const MEMORY_CHECK_BYTES: usize = 32 << 10;
 
 pub(in crate::database) struct RedisService {
     pub(in crate::database) config: RedisConfig,
@@ -36,8 +39,9 @@ pub(in crate::database) struct RedisTarget {
     script: String,
     /// The primary's replication stream from the fork on, and the keys changed in it so far.
     since_fork: Option<(Stream, KeyFilter)>,
-    /// The key of a ledger that this pass has used; `replicated` writes to it before `WAIT`.
-    ledger: Option<String>,
+    published: watch::Receiver<Published>,
+    /// What was sent since the last look at the primary's memory.
+    unchecked_bytes: usize,
 }
 
 /// Trying again does not help against a missing right or a mistake in the check.
@@ -108,7 +112,8 @@ impl Service for RedisService {
             connection,
             script,
             since_fork: None,
-            ledger: None,
+            published: self.published.clone(),
+            unchecked_bytes: MEMORY_CHECK_BYTES,
         })
     }
 }
@@ -251,6 +256,37 @@ impl RedisTarget {
         reply
     }
 
+    /// Ends the order before writes and their ledger fill a primary that may find nothing to evict.
+    async fn check_memory(&mut self, bytes: usize) -> io::Result<()> {
+        self.unchecked_bytes += bytes;
+        if self.scope.is_dry_run || self.unchecked_bytes < MEMORY_CHECK_BYTES {
+            return Ok(());
+        }
+        self.unchecked_bytes = 0;
+        let info = self.info("memory").await?;
+        let (limit, exempt) = (
+            info.number("maxmemory")?,
+            info.number("mem_not_counted_for_evict")?,
+        );
+        let used = info.number("used_memory")?.saturating_sub(exempt) + bytes as u64;
+        if limit == 0
+            || info.text("maxmemory_policy").starts_with("allkeys")
+            || used < limit / 100 * MEMORY_PERCENT_MAX
+        {
+            return Ok(());
+        }
+        let why = format!(
+            "the primary would use over {MEMORY_PERCENT_MAX} % of `maxmemory`; raise that and order again, or `discard --force`"
+        );
+        Err(io::Error::new(io::ErrorKind::InvalidInput, why))
+    }
+
+    async fn info(&mut self, section: &str) -> io::Result<Info> {
+        let mut pipeline = Pipeline::default();
+        pipeline.push(&["INFO", section]);
+        Ok(Info(text_of(&run(&mut self.connection, pipeline).await?)))
+    }
+
     fn is_unchanged(&self, edit: &Edit) -> Option<bool> {
         self.since_fork
             .as_ref()
@@ -298,41 +334,37 @@ impl Target for RedisTarget {
         // Each conflict takes a key out of the watched ones, unless another node merges this tail.
         for _ in 0..=steps.iter().flat_map(Step::edits).count() {
             self.watch(steps).await?;
+            let call = self.call_of(steps);
+            self.check_memory(call.iter().map(Vec::len).sum()).await?;
             let mut pipeline = Pipeline::default();
             pipeline.push(&["MULTI"]);
-            pipeline.push(&self.call_of(steps));
+            pipeline.push(&call);
             pipeline.push(&["EXEC"]);
             let Frame::Array(mut replies) = self.run_script(pipeline).await? else {
                 continue;
             };
-            let verdicts: Vec<_> = match replies.pop().unwrap_or(Frame::Null) {
-                Frame::Array(verdicts) => verdicts.iter().map(verdict_of).collect(),
-                error => return Err(failure(&text_of(&error))),
+            return match replies.pop().unwrap_or(Frame::Null) {
+                Frame::Array(verdicts) => Ok(verdicts.iter().map(verdict_of).collect()),
+                error => Err(failure(&text_of(&error))),
             };
-            if let Some((step, _)) = steps
-                .iter()
-                .zip(&verdicts)
-                .find(|(_, it)| it.outcome != Outcome::Held)
-            {
-                self.ledger = Some(ledger_key(self.scope.shard.id, step.position.token));
-            }
-            return Ok(verdicts);
         }
         Err(io::Error::other("another node merges the same keys"))
     }
 
+    /// Asks the members' agents, because `WAIT` also counts replicas outside the set.
     async fn replicated(&mut self) -> io::Result<()> {
         self.since_fork = None;
-        let (Some(ledger), acks) = (&self.ledger, self.primary.acks) else {
-            return Ok(());
-        };
-        let mut pipeline = Pipeline::default();
-        // `WAIT` covers the verdicts of an earlier connection only after a write on this one.
-        pipeline.push(&["SELECT", "0"]);
-        pipeline.push(&["HSET", ledger, "0", ""]);
-        pipeline.push(&["WAIT", &acks.to_string(), WAIT_MS]);
-        match run(&mut self.connection, pipeline).await? {
-            Frame::Integer(count) if count >= acks.into() => Ok(()),
+        let offset = self
+            .info("replication")
+            .await?
+            .number("master_repl_offset")?;
+        let token = self.primary.history.last().map(|it| it.token);
+        let has_merge = |it: DataPosition| Some(it.token) == token && it.offset >= offset;
+        let reached = self
+            .published
+            .wait_for(|it| it.view.replicated.is_some_and(has_merge));
+        match tokio::time::timeout(REPLICATION_TIME, reached).await {
+            Ok(Ok(_)) => Ok(()),
             _ => Err(io::Error::other(
                 "too few replicas have confirmed the merge",
             )),
