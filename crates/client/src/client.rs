@@ -417,9 +417,15 @@ impl Client {
         let (address, _) = self.server(at);
         let began = Instant::now();
         let ask = async {
-            let answer = call(self.server_as_user(at).await?, timeout).await;
+            let api = self.server_as_user(at).await?;
+            // Access control may be turned on while the call is under way.
+            let lacked_token = self.login().is_some() && !api.has_token();
+            let answer = call(api, timeout).await;
             match &answer {
-                Err(error) if self.renews_token(error) => {
+                Err(error)
+                    if self.renews_token(error)
+                        || lacked_token && error.kind == ApiErrorKind::PermissionDenied =>
+                {
                     call(self.server_as_user(at).await?, timeout).await
                 }
                 _ => answer,

@@ -344,7 +344,10 @@ impl State {
         let ended = std::mem::take(&mut cx.notes.ended).into_iter();
         changes.append(&mut cx.notes.steps);
         changes.extend(ended.map(|(node, cause)| Change::SessionEnded { node, cause }));
-        let mut moves: Vec<Move> = cx.events[begun..].iter().filter_map(move_of).collect();
+        let mut moves: Vec<Move> = cx.events[begun..]
+            .iter()
+            .filter_map(|it| move_of(self, it))
+            .collect();
         if self.has_planners() && cx.notes.was_on != self.record.is_on {
             // To say who led at a time, a reader needs the gaps, and the leaders after each.
             if let Some(Change::Ordered { on, .. }) = changes.first_mut() {
@@ -458,7 +461,7 @@ fn is_led(phase: Phase) -> bool {
 }
 
 /// The beginning or end of a tenure that an event tells of.
-fn move_of(event: &Event) -> Option<Move> {
+fn move_of(state: &State, event: &Event) -> Option<Move> {
     let Event::Transition {
         from,
         to,
@@ -474,6 +477,21 @@ fn move_of(event: &Event) -> Option<Move> {
         Phase::Active if !led => Moved::Began {
             token: tenure.token,
         },
+        // A holder that obeys a revocation has not left of its own accord.
+        Phase::Vacant
+            if *from == Phase::Revoking && *cause == Cause::Released && state.has_planners() =>
+        {
+            let cause = state
+                .group(&tenure.key.group)
+                .map_or(Cause::Deleted, |group| {
+                    let past = group
+                        .history
+                        .iter()
+                        .find(|it| it.number == tenure.key.number);
+                    past.and_then(|it| it.revoked_for).unwrap_or(*cause)
+                });
+            Moved::Ended { cause }
+        }
         Phase::Vacant if led => Moved::Ended { cause: *cause },
         _ => return None,
     };

@@ -84,6 +84,13 @@ impl KeyHistory {
         })
     }
 
+    /// Whether no earlier key has vouched for the newest one yet.
+    #[must_use]
+    pub fn awaits_endorsement(&self) -> bool {
+        let mut earlier = self.0.iter().rev().skip(1).filter_map(|it| it.endorsement);
+        self.0.len() > 1 && earlier.all(|it| (it.count as usize) < self.0.len())
+    }
+
     /// Stores an endorsement if it is genuine, and covers more than the key's last one.
     pub fn endorse(&mut self, key: &PublicKey, endorsement: Endorsement) {
         if self.is_genuine(key, &endorsement)

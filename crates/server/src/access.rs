@@ -283,7 +283,10 @@ pub(crate) async fn admit(api: &ApiState, request: &mut Request) -> Result<(), R
         }
         judged => judged,
     };
-    if matches!(judged, Err(Refused::Stranger | Refused::Denied(_))) {
+    // Clients probe a server with this call before they log in.
+    let is_probe =
+        || request.uri().path() == "/quorate.v1.Quorate/Contract" && !shows_credentials(request);
+    if matches!(judged, Err(Refused::Stranger | Refused::Denied(_))) && !is_probe() {
         api.note_denied(&caller_of(request), request.uri().path());
     }
     judged
@@ -457,6 +460,22 @@ pub(crate) fn allow(
     state
         .allow(caller, action, on)
         .map_err(|denied| ApiError::new(ApiErrorKind::PermissionDenied, denied.to_string()))
+}
+
+/// Checks that a caller who has waited for news may use a session. If access control came on
+/// meanwhile, it is told to log in, since released clients take a denial as final.
+pub(crate) fn allow_waiter(
+    state: &quorate_coord::State,
+    caller: &Principal,
+    session: quorate_types::SessionKey,
+) -> Result<(), ApiError> {
+    state.allow_session(caller, session).map_err(|denied| {
+        let kind = match *caller == crate::tls::anonymous() {
+            true => ApiErrorKind::Unauthenticated,
+            false => ApiErrorKind::PermissionDenied,
+        };
+        ApiError::new(kind, denied.to_string())
+    })
 }
 
 /// Whether a caller may see the groups with this prefix.

@@ -320,9 +320,7 @@ impl ApiState {
         };
         let changed = tokio::time::timeout(NEWS_TIMEOUT, changed).await;
         let version = changed.unwrap_or_else(|_| self.publisher.version());
-        let denied = version.state.allow_session(&caller.principal, session);
-        denied
-            .map_err(|denied| ApiError::new(ApiErrorKind::PermissionDenied, denied.to_string()))?;
+        access::allow_waiter(&version.state, &caller.principal, session)?;
         if changed_at(&version.state) < known {
             // Another server has told more already.
             let why = "this server did not catch up in time";

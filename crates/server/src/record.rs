@@ -4,12 +4,14 @@ pub(crate) mod exchange;
 pub(crate) mod keeper;
 pub(crate) mod notes;
 mod repair;
+mod retention;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_coord::State;
 use quorate_storage::{RecordFolder, RecordNames, RecordReader};
+use quorate_types::WallTime;
 use tokio::sync::{Notify, watch};
 
 /// What readers share with the keeper.
@@ -24,6 +26,8 @@ pub(crate) struct RecordView {
     pub(crate) is_damaged: watch::Sender<bool>,
     /// A reader that meets damage has the keeper check all files.
     pub(crate) alarm: Arc<Notify>,
+    /// What the keeper has found by [`retention::expired_at_level2`].
+    expired_at_level2: watch::Sender<WallTime>,
 }
 
 impl RecordView {
@@ -34,7 +38,15 @@ impl RecordView {
             names: watch::Sender::default(),
             is_damaged: watch::Sender::default(),
             alarm: Arc::default(),
+            expired_at_level2: watch::Sender::default(),
         }
+    }
+
+    /// Items before this time may have been deleted.
+    pub(crate) fn expired_before(&self, state: &State) -> WallTime {
+        state
+            .record_expired_before(crate::clock::wall())
+            .max(*self.expired_at_level2.borrow())
     }
 
     /// Waits until the files have caught up with a state. `None`: the server stops.

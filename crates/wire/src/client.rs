@@ -207,6 +207,12 @@ impl ApiClient {
         }
     }
 
+    /// Whether its calls show a user's token.
+    #[must_use]
+    pub fn has_token(&self) -> bool {
+        self.token.is_some()
+    }
+
     /// The same client on behalf of the user to whom servers gave this token.
     #[must_use]
     pub fn with_token(mut self, token: &str) -> Self {

@@ -167,12 +167,8 @@ pub(super) fn now() -> WallTime {
 
 /// Reads how long ago, or a date with a time.
 fn moment(text: &str) -> Result<WallTime, String> {
-    if text
-        .trim()
-        .parse::<u64>()
-        .is_ok_and(|it| it >= 1_000_000_000)
-    {
-        return Err("this may be a Unix time or seconds ago: write a date, or add a unit".into());
+    if text.trim().parse::<u64>().is_ok_and(|it| it >= 19_700_101) {
+        return Err("this may be a date, a Unix time or seconds ago: write a date with dashes, or add a unit".into());
     }
     match duration(text) {
         Ok(ago) => {

@@ -103,7 +103,10 @@ impl ContendArgs {
             client.create_missing_groups(missing.collect()).await?;
         }
         let mut stop = StopSignals::listen()?;
-        let mut standing = Standing { groups, code: 0 };
+        let mut standing = Standing {
+            groups,
+            ..Standing::default()
+        };
         let mut is_first = true;
         loop {
             let (session, events) = tokio::select! {
@@ -176,17 +179,19 @@ impl ContendArgs {
             ));
         }
         let stood = tokio::select! {
-            stood = self.stand(session, &standing.groups) => stood,
+            stood = self.stand(session, &standing.groups, standing.has_stood) => stood,
             code = stop.next() => return Ok(Over::Done(code)),
         };
         if session.is_over() {
             return Ok(Over::SessionLost(LostCause::SessionGone));
         }
-        stood?;
+        let denied = stood?;
+        standing.has_stood = true;
         let mut runs = Runs::new(&self.command, self.margins.of(self.ttl)?);
-        let over = self
-            .follow(session, &mut events, &mut runs, standing, stop)
-            .await;
+        let over = tokio::select! {
+            over = self.follow(session, &mut events, &mut runs, standing, stop) => over,
+            never = self.await_roles(session, denied) => match never {},
+        };
         // In any case: no COMMAND outlives its leadership, and no leadership its COMMAND.
         for (group, code) in runs.stop_all().await {
             standing.done(&group, code);
@@ -218,7 +223,31 @@ impl ContendArgs {
         })
     }
 
-    async fn stand(&self, session: &Session, groups: &[GroupName]) -> anyhow::Result<()> {
+    /// Contends in groups whose role was revoked, once it is back.
+    async fn await_roles(
+        &self,
+        session: &Session,
+        mut denied: Vec<GroupName>,
+    ) -> std::convert::Infallible {
+        for group in &denied {
+            crate::output::note(format!(
+                "note: waiting for the role `node` for group `{group}`"
+            ));
+        }
+        while !denied.is_empty() {
+            tokio::time::sleep(self.ttl).await;
+            denied = self.stand(session, &denied, true).await.unwrap_or(denied);
+        }
+        std::future::pending().await
+    }
+
+    /// Returns the groups for which the role is missing, if that is to be tolerated.
+    async fn stand(
+        &self,
+        session: &Session,
+        groups: &[GroupName],
+        tolerates_denial: bool,
+    ) -> anyhow::Result<Vec<GroupName>> {
         let configuration = ProposedConfiguration {
             endpoints: List::all(&self.publish),
             metadata: BTreeMap::new(),
@@ -230,8 +259,10 @@ impl ContendArgs {
         let contention = session
             .contend(groups.iter().map(|group| (group.clone(), spec.clone())))
             .await?;
-        let Some((group, error)) = contention.refused().first() else {
-            return Ok(());
+        let refused = contention.refused();
+        let is_fatal = |kind| !tolerates_denial || kind != ApiErrorKind::PermissionDenied;
+        let Some((group, error)) = refused.iter().find(|(_, it)| is_fatal(it.kind)) else {
+            return Ok(refused.iter().map(|(group, _)| group.clone()).collect());
         };
         let refused =
             anyhow::Error::new(error.clone()).context(format!("contend in group `{group}`"));
@@ -344,6 +375,8 @@ struct Standing {
     groups: Vec<GroupName>,
     /// The exit code so far.
     code: u8,
+    /// Whether an earlier session contended in all groups, so that a denial is no mistake.
+    has_stood: bool,
 }
 
 impl Standing {

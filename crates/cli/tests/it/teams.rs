@@ -167,3 +167,58 @@ fn each_detour_waits_for_an_approver_who_sees_the_whole_change() {
     teams.shows("op show 1", "hunter2");
     assert!(!teams.run("ann", "audit all").ok().contains("hunter2"));
 }
+
+#[test]
+fn a_new_session_goes_on_without_the_group_whose_role_is_gone() {
+    let teams = Teams::start();
+    teams.run("ada", "access enable").ok();
+    let node = teams.spawn(
+        "db",
+        "contend orders/1 jobs/1 --name n1 --ttl 2s -- sleep 600",
+    );
+    teams.shows("why orders/1", "active, n1");
+    teams.run("ada", "access revoke db node orders/").ok();
+    teams.shows("audit group orders/1", "somebody ordered it");
+    node.signal(rustix::process::Signal::STOP);
+    teams.shows("why jobs/1", "vacant");
+    node.signal(rustix::process::Signal::CONT);
+    teams.shows("why jobs/1", "active, n1");
+    teams.run("ada", "access grant db node orders/").ok();
+    teams.shows("why orders/1", "active, n1");
+    teams.run("ada", "audit off").ok();
+    teams.run("ada", "audit on").ok();
+    assert!(
+        teams
+            .run("ada", "audit group jobs/1")
+            .err
+            .contains("turned off")
+    );
+}
+
+#[test]
+fn agents_from_before_access_control_go_on_but_only_for_their_team() {
+    let teams = Teams::start();
+    let mut processes = Vec::new();
+    for (node, group, user) in [("n1", "orders/1", "cron"), ("n2", "jobs/1", "db")] {
+        let config = format!("node = '{node}'\n[commands.m]\nrun = ['touch', '{node}.ran']");
+        std::fs::write(teams.0.directory().join(node), config).unwrap();
+        processes.push(teams.spawn(user, &format!("agent --config {node} --ttl 10s")));
+        processes.push(teams.spawn("db", &format!("contend {group} --name {node} -- sleep 600")));
+        teams.shows("op agents", node);
+        teams.shows(&format!("why {group}"), "active");
+    }
+    teams.run("ada", "access enable").ok();
+    for prefix in ["orders/", "jobs/"] {
+        teams
+            .run(
+                "ada",
+                &format!("op run migrate {prefix} --expand m --backfill m --contract m"),
+            )
+            .ok();
+    }
+    let has_run = |file| teams.0.directory().join(file).exists();
+    eventually("the team's own agent runs", || {
+        has_run("n2.ran").then_some(())
+    });
+    assert!(!has_run("n1.ran"));
+}

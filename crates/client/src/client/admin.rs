@@ -441,7 +441,7 @@ impl Client {
         .await
     }
 
-    /// Gives or takes a role, turns access control on or off, or changes how the record is kept.
+    /// Gives or takes a role, turns access control on or off, or changes how the audit log is kept.
     ///
     /// # Errors
     /// `Invalid`: the change is not possible, or would lock everybody out. `Denied`: the caller is
@@ -450,7 +450,7 @@ impl Client {
         let what = match change {
             AccessChange::Record(_)
             | AccessChange::RecordKeys { .. }
-            | AccessChange::KeepRecord { .. } => "change how the record is kept",
+            | AccessChange::KeepRecord { .. } => "change how the audit log is kept",
             _ => "change who may do what",
         };
         self.change(what, |api, mutation, timeout| {
@@ -659,7 +659,7 @@ impl Client {
             freshness: Freshness::default(),
             what,
         };
-        self.read("prove the record", |api, timeout| async move {
+        self.read("prove the audit log", |api, timeout| async move {
             api.prove_record(request, timeout).await
         })
         .await

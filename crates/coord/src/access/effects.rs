@@ -32,6 +32,7 @@ fn protects_less(old: &GroupSpec, new: &GroupSpec) -> bool {
     let was_freshest = old.policy != quorate_types::ElectionPolicy::Priority;
     revoked_after(new) < revoked_after(old)
         || deposes_sooner
+        || new.depose_quorum != DeposeQuorum::Off && new.depose_window_ms > old.depose_window_ms
         || was_freshest && new.policy != old.policy
 }
 
@@ -124,7 +125,12 @@ impl State {
 
     /// Whether a command ends a tenure without a handover, or prepares that.
     fn may_cut_tenure(&self, command: &Command) -> bool {
-        let is_led = |name: &GroupName| self.group(name).is_some_and(|it| it.holder().is_some());
+        // Created anew, a group with the freshest policy could elect a stale node.
+        let is_protected = |name: &GroupName| {
+            self.group(name).is_some_and(|it| {
+                it.holder().is_some() || it.spec.policy != quorate_types::ElectionPolicy::Priority
+            })
+        };
         let weakens = |name, new| {
             self.group(name)
                 .is_some_and(|it| protects_less(&it.spec, new))
@@ -141,10 +147,10 @@ impl State {
             Command::Transfer { group, .. } => {
                 self.group(group).is_some_and(|it| is_abrupt(&it.spec))
             }
-            Command::DeleteGroup { group, .. } => is_led(group),
+            Command::DeleteGroup { group, .. } => is_protected(group),
             Command::SteerShards {
                 order: ShardOrder::Delete { set },
-            } => shards_of(set.clone()).any(is_led),
+            } => shards_of(set.clone()).any(is_protected),
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
             } => shards_of(set.clone()).any(|it| weakens(it, &spec.group)),

@@ -79,6 +79,31 @@ impl State {
             && !matches!(&step.after, StepCondition::Follows(group) if lacks(group))
     }
 
+    /// Like [`may_run`](Self::may_run), for a step that has yet to begin. Nobody knows the team of a
+    /// session from before access control, so the step waits until a user adopts that.
+    pub(crate) fn may_take_step(
+        &self,
+        agent: SessionId,
+        node: &NodeName,
+        step: &OperationStep,
+    ) -> bool {
+        let group = match (&step.on, &step.after) {
+            (StepPlace::Leader(group), _) | (_, StepCondition::Follows(group)) => {
+                Some(group.as_str())
+            }
+            _ => None,
+        };
+        let sessions = self
+            .node(node)
+            .and_then(|it| it.session)
+            .into_iter()
+            .chain([agent]);
+        let is_unknown = sessions.filter_map(|it| self.session(it)).any(|it| {
+            self.is_ownerless(it.key) && self.allow(&it.principal, Action::Contend, group).is_err()
+        });
+        !is_unknown && self.may_run(agent, node, step)
+    }
+
     /// Makes a change of roles, and then has leaders, hosts and agents follow it.
     pub(crate) fn enforcing_roles<T>(
         &mut self,

@@ -191,6 +191,8 @@ impl State {
         names
             .iter()
             .flatten()
+            // A running node keeps its name, even if another team's agent was adopted first.
+            .filter(|it| matches!(it, Name::Agent(_)) || self.owner_of(it).is_some())
             .try_for_each(|it| self.check_owner(it, user))?;
         self.set_session_user(key.id, user);
         for name in names.into_iter().flatten() {

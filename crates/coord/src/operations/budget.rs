@@ -247,7 +247,7 @@ impl<'a> DisruptionBudget<'a> {
         let (state, limits) = (self.state, &self.own.operation.plan.limits);
         let node = state.node_of_step(planned)?;
         let agent = state.trusted_agent(node).ok_or(Obstacle::NoAgent(node))?;
-        if !state.may_run(agent.session, node, planned) {
+        if !state.may_take_step(agent.session, node, planned) {
             return Err(Obstacle::ForeignAgent(node));
         }
         if !agent.commands.contains(&planned.run) {

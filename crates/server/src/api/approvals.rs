@@ -24,7 +24,13 @@ fn described(change: &MemberChange) -> (Action, String) {
         MemberChange::Reshape { shape } => {
             (Action::Reshape, format!("change the quorums to {shape:?}"))
         }
-        other => (Action::ChangeMembers, format!("{other:?}")),
+        other => {
+            let change = serde_json::json!(other);
+            (
+                Action::ChangeMembers,
+                format!("change the servers: {change}"),
+            )
+        }
     }
 }
 

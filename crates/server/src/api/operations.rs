@@ -372,8 +372,7 @@ impl ApiState {
         let news = self.after(caller, session, request.known, State::ordered_at);
         let (waited, current) = tokio::try_join!(news, is_current)?;
         let version = std::cmp::max_by_key(waited, current, |it| it.applied);
-        let allowed = version.state.allow_session(&caller.principal, session);
-        allowed.map_err(|denied| refusal::of_rejection(&denied))?;
+        crate::access::allow_waiter(&version.state, &caller.principal, session)?;
         let unknown = Rejection::UnknownSession {
             session: session.id,
         };

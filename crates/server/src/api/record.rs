@@ -18,6 +18,8 @@ use crate::record::blocking;
 /// Most pages that are searched for a name in one call, so that each ends soon.
 const PAGES_TOGETHER: usize = 8;
 
+const ENDORSEMENT_TIME: std::time::Duration = std::time::Duration::from_millis(1_500);
+
 /// Items with their numbers, and where to read on.
 type Found = (Vec<(u64, Vec<u8>)>, u64);
 
@@ -104,7 +106,7 @@ impl ApiState {
         let reader = self.record_reader(state).await?;
         let (names, expired) = (
             self.record.names.borrow().clone(),
-            state.record_expired_before(crate::clock::wall()),
+            self.record.expired_before(state),
         );
         let seat = self.admit_list(caller).await?;
         let read = blocking(&reader, move |reader| {
@@ -173,6 +175,20 @@ impl ApiState {
     ) -> Result<KeyHistory, ApiError> {
         self.read(caller, request.0, Action::View, None).await?;
         self.endorse_keys().await;
+        // An export made before the others have signed a new key could never be verified.
+        let vouched = async {
+            let mut version = self.publisher.version();
+            while version.state.member_keys().len() > 1
+                && version.state.key_history().awaits_endorsement()
+            {
+                version = self
+                    .publisher
+                    .reached(version.applied.next(), quorate_types::Revision::ZERO)
+                    .await;
+            }
+        };
+        // The others may be gone.
+        let _ = tokio::time::timeout(ENDORSEMENT_TIME, vouched).await;
         let history = Some(self.publisher.version().state.key_history().clone());
         history
             .filter(|it| it.due_from(&self.key).is_none())

@@ -274,9 +274,9 @@ impl ApiState {
             version = self.version_at(Freshness::default()).await?;
         }
         let state = &version.state;
+        crate::access::allow_waiter(state, &caller.principal, session)?;
         let assigned = state
-            .allow_session(&caller.principal, session)
-            .and_then(|()| state.shards_for(session, known))
+            .shards_for(session, known)
             .map_err(|rejection| refusal::of_rejection(&rejection))?;
         Ok(ShardNews {
             hosted: assigned.hosted,

@@ -262,6 +262,19 @@ impl Auth for Etcd {
         self.consult(&request, AuthStore::check_admin).await?;
         let request = request.into_inner();
         let name = request.name;
+        let has_none = self
+            .api
+            .publisher
+            .version()
+            .state
+            .auth()
+            .user(&name)
+            .is_some_and(|it| it.password.is_none());
+        if has_none && request.password.is_empty() {
+            return Err(Status::invalid_argument(
+                "quorate: the password is empty, which would let anybody log in as this user",
+            ));
+        }
         let password = self.passwords.hash(request.password).await?;
         let change = AuthChange::ChangePassword { name, password };
         let header = self.change_as(&caller, change).await?;

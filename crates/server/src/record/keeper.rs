@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::blocking;
 use super::exchange::{Exchange, Fetcher};
+use super::retention::{delete_expired, expired_at_level2};
 use crate::clock;
 use crate::metrics::Metrics;
 use crate::threads::record::Recorder;
@@ -57,19 +58,6 @@ fn spans(reader: &RecordReader, from: u64) -> Vec<(Span, [FileStamp; 2])> {
             (Span { items, is_closed }, stamps)
         });
     spans.filter(|(span, _)| !span.items.is_empty()).collect()
-}
-
-/// Deletes the files before the last one that begins with an expired item, up to number `until`.
-fn delete_expired(reader: &RecordReader, until: u64, young: WallTime) -> Result<(), StorageError> {
-    let firsts = reader.folder.firsts();
-    for two in firsts
-        .windows(2)
-        .take_while(|it| it[1] <= until && reader.is_older(it[1], young))
-    {
-        reader.folder.sync_hashes()?;
-        reader.folder.delete(two[0])?;
-    }
-    Ok(())
 }
 
 impl Keeper {
@@ -127,7 +115,7 @@ impl Keeper {
                 .record_kept_ms()
                 .map_or(0, |it| now.0.saturating_sub(it)),
         );
-        let expired = version.state.record_expired_before(now);
+        let mut expired = self.exchange.view.expired_before(&version.state);
         drop(version);
         self.fetcher.silent.clear();
         let mut reader = self.reader().await;
@@ -153,6 +141,11 @@ impl Keeper {
         for Span { items, is_closed } in damaged {
             self.warn(&items, "items");
             if is_closed && !self.fetcher.repair_items(&reader, items.clone()).await? {
+                if items.start == 0 && !*self.exchange.view.is_damaged.borrow() {
+                    let time = blocking(&reader, expired_at_level2).await;
+                    self.exchange.view.expired_at_level2.send_replace(time);
+                    expired = expired.max(time);
+                }
                 // Once a lost item has expired, the log begins after it.
                 until = until.max(items.end);
             }
@@ -207,45 +200,5 @@ impl Keeper {
             Ok(is_right)
         };
         blocking(reader, check).await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use quorate_record::{Frontier, Item, hash_of};
-    use quorate_storage::{RecordFiles, RecordFolder};
-    use quorate_types::{LogIndex, Principal, Revision, Term, TraceId};
-
-    use super::*;
-
-    #[test]
-    fn only_files_with_nothing_but_expired_items_may_be_gone() {
-        let dir = tempfile::tempdir().unwrap();
-        let (folder, mut tree) = (RecordFolder::of(dir.path()), Frontier::default());
-        let mut files = RecordFiles::open(folder.clone(), 0).unwrap();
-        for number in 0..12 {
-            let item = Item {
-                index: LogIndex(number),
-                term: Term(1),
-                revision: Revision(1),
-                at: WallTime(number),
-                by: Principal::new("ada").unwrap(),
-                trace: TraceId::default(),
-                changes: Vec::new(),
-            };
-            if number % 3 == 0 {
-                files.begin_file().unwrap();
-            }
-            files.append(number, &item.encode()).unwrap();
-            tree.add(hash_of(&item.encode()));
-        }
-        let reader = RecordReader { folder, tree };
-        for (until, young, first) in [(12, 3, 0), (5, 12, 3), (12, 7, 6)] {
-            delete_expired(&reader, until, WallTime(young)).unwrap();
-            assert_eq!(reader.first_kept(WallTime(young)), first);
-            assert_eq!(reader.read(first, 9).len(), 3);
-        }
-        reader.folder.delete(6).unwrap();
-        assert_eq!(reader.first_kept(WallTime(7)), 0);
     }
 }

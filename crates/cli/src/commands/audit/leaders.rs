@@ -9,7 +9,7 @@ use quorate_text::Message;
 use quorate_types::WallTime;
 
 use super::Line;
-use super::query::{print, read_lines};
+use super::query::{CLOCK_SKEW_MS, print, read_lines};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::output::{self, Format};
@@ -58,9 +58,12 @@ pub(super) async fn show(
     context: &Context,
     client: &Client,
     range: Range<u64>,
-    about: &Subject,
+    about: Option<&Subject>,
     at: WallTime,
 ) -> anyhow::Result<u8> {
+    if at.0 > super::now().0 + CLOCK_SKEW_MS {
+        return Err(unknown("that time is in the future"));
+    }
     let (from, has_all) = match coverage(client, range.clone(), at).await? {
         Coverage::None => return Err(unknown("it was off")),
         Coverage::Changes => (range.start, false),
@@ -73,24 +76,25 @@ pub(super) async fn show(
         }
         Ok(())
     };
-    read_lines(client, from..range.end, Some(about), follow).await?;
+    read_lines(client, from..range.end, about, follow).await?;
     if newest.is_empty() && !has_all {
         return Err(unknown("it has no tenure of it before that time"));
     }
-    let is_node = matches!(about, Subject::Node(_));
-    if is_node && !has_all {
+    let is_group = matches!(about, Some(Subject::Group(_)));
+    if !is_group && !has_all {
         output::note("note: tenures that began before the first item are not shown");
     }
     let is_open = |line: &Line| line.facts.token.is_some();
     newest
         .values()
-        .filter(|it| is_open(it) || !is_node)
+        .filter(|it| is_open(it) || is_group)
         .try_for_each(|it| print(context, it))?;
     if !newest.values().any(is_open) && context.format() == Format::Table {
-        output::line(if is_node {
-            "it led nothing then"
-        } else {
-            "nobody led it then"
+        output::line(match about {
+            Some(Subject::Node(_)) => "it led nothing then",
+            Some(_) if newest.is_empty() => "nobody led it then, or there was no such group",
+            Some(_) => "nobody led it then",
+            None => "no group was led then",
         })?;
     }
     Ok(0)

@@ -1,10 +1,11 @@
 //! Reads the audit log for a question. The answer is complete, or says what it lacks.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use quorate_client::api::RecordPage;
 use quorate_client::{Client, ErrorKind};
 use quorate_record::{Item, Subject};
+use quorate_text::Message;
 use quorate_types::{GroupName, WallTime};
 
 use super::{Line, When, leaders, said};
@@ -15,7 +16,7 @@ use crate::output::{self, Format};
 /// How many items to ask for at once.
 const PAGE: u32 = 10_000;
 /// Successive leaders date the items, and their clocks may differ by this much.
-const CLOCK_SKEW_MS: u64 = 300_000;
+pub(super) const CLOCK_SKEW_MS: u64 = 300_000;
 
 /// The log's size, checkpoint and settings, without items.
 pub(super) async fn summary(client: &Client) -> Result<RecordPage, quorate_client::Error> {
@@ -84,7 +85,7 @@ async fn first_since(
             .transpose()?
         {
             Some(item) if (1..since.0.saturating_sub(CLOCK_SKEW_MS)).contains(&item.at.0) => {
-                range.start = middle + 1
+                range.start = middle + 1;
             }
             _ => range.end = middle,
         }
@@ -118,6 +119,35 @@ pub(super) fn print(context: &Context, line: &Line) -> anyhow::Result<()> {
     }
 }
 
+/// Names the periods within `times` for which the log has nothing.
+async fn note_gaps(
+    client: &Client,
+    range: Range<u64>,
+    times: &RangeInclusive<u64>,
+) -> anyhow::Result<()> {
+    let mut gap: Option<Line> = None;
+    let note = |gap: Option<Line>, end_ms: u64| {
+        if let Some(gap) = gap.filter(|it| it.at_ms <= *times.end() && end_ms >= *times.start()) {
+            output::note(match gap.facts.change {
+                Some(Message::Restored { .. }) => "note: the audit log begins with a restore; earlier items are in the old cluster's export".into(),
+                _ => format!("note: the audit log has a gap, since it was turned off: {}", gap.text()),
+            });
+        }
+    };
+    let follow = |line: Line| {
+        note(gap.take(), line.at_ms);
+        gap = matches!(
+            line.facts.change,
+            Some(Message::Restored { .. } | Message::Record { is_on: false })
+        )
+        .then_some(line);
+        Ok(())
+    };
+    read_lines(client, range, Some(&Subject::Servers), follow).await?;
+    note(gap, u64::MAX);
+    Ok(())
+}
+
 pub(super) async fn show(
     context: &Context,
     about: Option<Subject>,
@@ -135,11 +165,13 @@ pub(super) async fn show(
             range.start
         ));
     }
-    if let (Some(at), Some(about @ (Subject::Group(_) | Subject::Node(_)))) = (when.at, &about) {
-        return leaders::show(context, &client, range, about, at).await;
+    if let (Some(at), None | Some(Subject::Group(_) | Subject::Node(_))) = (when.at, &about) {
+        return leaders::show(context, &client, range, about.as_ref(), at).await;
     }
     let times =
         when.since.map_or(0, |it| it.0)..=when.until.or(when.at).map_or(u64::MAX, |it| it.0);
+    let kept = when.from_item.max(log.complete_from)..log.size;
+    note_gaps(&client, kept, &times).await?;
     let wants_leader = when.at.is_some() && about == Some(Subject::Servers);
     let mut last = None;
     let take = |line: Line| {

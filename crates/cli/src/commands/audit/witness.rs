@@ -76,7 +76,11 @@ pub(super) async fn follow(
             {
                 Ok(()) => checked += 1,
                 // A server that cannot be asked proves nothing, and must not hide the others.
-                Err(error) if error.is::<quorate_client::Error>() => {
+                Err(error)
+                    if error
+                        .downcast_ref::<quorate_client::Error>()
+                        .is_some_and(|it| *it.kind() != quorate_client::ErrorKind::Denied) =>
+                {
                     output::note(format!("note: {endpoint} was not checked: {error:#}"));
                     unreachable = Some(error);
                 }

@@ -1,0 +1,92 @@
+//! Which files of the audit log have expired.
+
+use quorate_record::{Change, Item};
+use quorate_storage::{RecordReader, StorageError};
+use quorate_types::WallTime;
+
+/// The shortest retention of feature level 2.
+const KEPT_MS_MIN: u64 = 3_600_000;
+
+/// Deletes the files before the last one that begins with an expired item, up to number `until`.
+pub(super) fn delete_expired(
+    reader: &RecordReader,
+    until: u64,
+    young: WallTime,
+) -> Result<(), StorageError> {
+    let firsts = reader.folder.firsts();
+    for two in firsts
+        .windows(2)
+        .take_while(|it| it[1] <= until && reader.is_older(it[1], young))
+    {
+        reader.folder.sync_hashes()?;
+        reader.folder.delete(two[0])?;
+    }
+    Ok(())
+}
+
+/// The time before which a former retention may have deleted items. Below feature level 3 the
+/// state forgets that setting, so this looks for the last item that changed it.
+pub(super) fn expired_at_level2(reader: &RecordReader) -> WallTime {
+    let sets_retention = |change: &Change| matches!(change, Change::Ordered { what, .. } if what.as_stored().starts_with("keep the record for "));
+    let files = reader.folder.firsts().into_iter();
+    let items = files.flat_map(|first| reader.proven(first, reader.folder.read_from(first)));
+    let changes = items
+        .flat_map(|it| Item::decode(&it))
+        .filter(|it| it.changes.iter().any(sets_retention));
+    WallTime(
+        changes
+            .last()
+            .map_or(0, |it| it.at.0.saturating_sub(KEPT_MS_MIN)),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_record::{Frontier, hash_of};
+    use quorate_storage::{RecordFiles, RecordFolder};
+    use quorate_types::{LogIndex, Principal, Revision, Term, TraceId};
+
+    use super::*;
+
+    #[test]
+    fn only_files_with_nothing_but_expired_items_may_be_gone() {
+        let dir = tempfile::tempdir().unwrap();
+        let (folder, mut tree) = (RecordFolder::of(dir.path()), Frontier::default());
+        let mut files = RecordFiles::open(folder.clone(), 0).unwrap();
+        for number in 0..12 {
+            let item = Item {
+                index: LogIndex(number),
+                term: Term(1),
+                revision: Revision(1),
+                at: WallTime(number + u64::from(number == 11) * KEPT_MS_MIN),
+                by: Principal::new("ada").unwrap(),
+                trace: TraceId::default(),
+                changes: Vec::from_iter((number == 11).then(|| {
+                    let mut what = quorate_text::Text::from(quorate_text::Message::KeepRecord {
+                        kept_ms: None,
+                    });
+                    what.adapt_to(quorate_types::FeatureLevel(2));
+                    Change::Ordered {
+                        what,
+                        on: Vec::new(),
+                        approvals: None,
+                    }
+                })),
+            };
+            if number % 3 == 0 {
+                files.begin_file().unwrap();
+            }
+            files.append(number, &item.encode()).unwrap();
+            tree.add(hash_of(&item.encode()));
+        }
+        let reader = RecordReader { folder, tree };
+        for (until, young, first) in [(12, 3, 0), (5, 12, 3), (12, 7, 6)] {
+            delete_expired(&reader, until, WallTime(young)).unwrap();
+            assert_eq!(reader.first_kept(WallTime(young)), first);
+            assert_eq!(reader.read(first, 9).len(), 3);
+        }
+        assert_eq!(expired_at_level2(&reader), WallTime(11));
+        reader.folder.delete(6).unwrap();
+        assert_eq!(reader.first_kept(WallTime(7)), 0);
+    }
+}
