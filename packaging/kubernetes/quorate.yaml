@@ -1,5 +1,5 @@
 # Three servers of Quorate, without TLS inside the cluster's network. For TLS mount certificates and
-# set QUORATE_CLIENT_TLS_CERT etc. docs/operating/kubernetes.md has the steps.
+# set QUORATE_CLIENT_TLS_CERT etc. docs/guides/kubernetes.md has the steps.
 apiVersion: v1
 kind: Service
 metadata:

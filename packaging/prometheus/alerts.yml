@@ -1,5 +1,5 @@
 # Alert rules for servers scraped as a job whose name begins with `quorate`. Give each cluster a job
-# or a label `cluster` of its own. What to do: docs/operating/server.md, errors.md.
+# or a label `cluster` of its own. What to do: docs/reference/server.md, errors.md.
 groups:
   - name: quorate
     rules:

@@ -27,7 +27,8 @@ const TABLE: &[Row] = &[
     row("coord", &["types", "text", "keys", "record"]),
     row("replica", &["types", "text", "keys", "consensus", "coord"]),
     row("storage", &["types", "record"]),
-    // The peer protocol forwards calls, which `replica` defines (docs/storage.md#formats).
+    // The peer protocol forwards calls, which `replica` defines
+    // (docs/internals/storage.md#formats).
     row("codec", &["types", "consensus", "coord", "replica"]),
     row("wire", &["types", "keys", "record"]),
     row(

@@ -31,7 +31,7 @@ pub(crate) fn problems(root: &Path) -> anyhow::Result<Vec<String>> {
             }
         }
     }
-    let protocol = anchors(&workspace::read(&root.join("docs/protocol.md"))?);
+    let protocol = anchors(&workspace::read(&root.join("docs/internals/protocol.md"))?);
     for path in [
         workspace::files(root, ".rs")?,
         workspace::files(root, ".toml")?,
@@ -64,7 +64,7 @@ pub(crate) fn problems(root: &Path) -> anyhow::Result<Vec<String>> {
     Ok(problems)
 }
 
-/// Citations such as `docs/storage.md#the-log`, and sections of the protocol.
+/// Citations such as `docs/internals/storage.md#the-log`, and sections of the protocol.
 fn citations(text: &str) -> Vec<String> {
     // A citation may continue on the next line.
     let words = text.split_whitespace();

@@ -2,8 +2,8 @@
 //! which checker catches each.
 //!
 //! This tests the checkers: one that has never failed proves little. The mistakes in
-//! `xtask/mutants/` were made by real systems, or violate a rule that `docs/protocol.md` justifies
-//! by a trace. They are planted in a scratch copy; the work tree is only read.
+//! `xtask/mutants/` were made by real systems, or violate a rule that `docs/internals/protocol.md`
+//! justifies by a trace. They are planted in a scratch copy; the work tree is only read.
 
 mod detect;
 mod list;

@@ -11,11 +11,11 @@ pub(crate) fn problems(root: &Path) -> anyhow::Result<Vec<String>> {
     let read = |path: &str| workspace::read(&root.join(path));
     let mut problems = Vec::new();
 
-    let server_page = read("docs/operating/server.md")?;
+    let server_page = read("docs/reference/server.md")?;
     for field in fields(&read("crates/server/src/config/file.rs")?) {
         if !server_page.contains(&field) {
             problems.push(format!(
-                "docs/operating/server.md: the configuration field `{field}` is missing"
+                "docs/reference/server.md: the configuration field `{field}` is missing"
             ));
         }
     }
@@ -23,31 +23,31 @@ pub(crate) fn problems(root: &Path) -> anyhow::Result<Vec<String>> {
     for metric in quoted(&server_page, "quorate_", is_name) {
         if !metrics.contains(&format!("\"{metric}\"")) && metric != "quorate_server" {
             problems.push(format!(
-                "docs/operating/server.md: there is no metric `{metric}`"
+                "docs/reference/server.md: there is no metric `{metric}`"
             ));
         }
     }
 
-    let errors_page = read("docs/operating/errors.md")?;
+    let errors_page = read("docs/reference/errors.md")?;
     for code in quoted(&read("crates/wire/src/api/error.rs")?, "=> \"", |c| {
         c.is_ascii_lowercase() || c == '-'
     }) {
         let code = code.trim_start_matches("=> \"");
         if !errors_page.contains(&format!("`{code}`")) {
             problems.push(format!(
-                "docs/operating/errors.md: the error code `{code}` is missing"
+                "docs/reference/errors.md: the error code `{code}` is missing"
             ));
         }
     }
 
-    let etcd_page = read("docs/etcd-compatibility.md")?;
+    let etcd_page = read("docs/reference/etcd-compatibility.md")?;
     let mut proto = String::new();
     for path in workspace::files(&root.join("proto/etcd"), ".proto")? {
         let text = workspace::read(&path)?;
         for name in named_in_proto(&text) {
             if !etcd_page.contains(&format!("`{name}`")) {
                 problems.push(format!(
-                    "docs/etcd-compatibility.md: `{name}` of {} is missing",
+                    "docs/reference/etcd-compatibility.md: `{name}` of {} is missing",
                     workspace::shown(&path, root)
                 ));
             }
@@ -58,11 +58,11 @@ pub(crate) fn problems(root: &Path) -> anyhow::Result<Vec<String>> {
         missing_in_rows(&proto, &etcd_page)
             .into_iter()
             .map(|(call, field)| {
-                format!("docs/etcd-compatibility.md: the row of `{call}` does not name `{field}`")
+                format!("docs/reference/etcd-compatibility.md: the row of `{call}` does not name `{field}`")
             }),
     );
 
-    let guarantees = read("docs/guarantees.md")?;
+    let guarantees = read("docs/reference/guarantees.md")?;
     for path in workspace::files(&root.join("crates/sim/src/checkers"), ".rs")? {
         let name = path
             .file_stem()
@@ -71,7 +71,7 @@ pub(crate) fn problems(root: &Path) -> anyhow::Result<Vec<String>> {
             .into_owned();
         if !guarantees.contains(&format!("`{name}`")) {
             problems.push(format!(
-                "docs/guarantees.md: the checker `{name}` is missing"
+                "docs/reference/guarantees.md: the checker `{name}` is missing"
             ));
         }
     }

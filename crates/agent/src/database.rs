@@ -1,4 +1,5 @@
-//! Manages replicated databases (docs/failover.md). `quorate-failover` decides; this has its I/O.
+//! Manages replicated databases (docs/internals/failover.md). `quorate-failover` decides; this has
+//! its I/O.
 
 pub(crate) mod config;
 mod divergence;

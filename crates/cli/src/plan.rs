@@ -2,7 +2,7 @@
 //! the leader is lost. Computed for `quorate member plan` from the statuses of all servers.
 //!
 //! Lives in this crate because it needs both the quorums of `consensus` and the statuses of the
-//! client API (docs/membership.md#quorate-member-plan). No server calls it.
+//! client API (docs/internals/membership.md#quorate-member-plan). No server calls it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Saves and merges the writes that a deposed leader's successor lacks (docs/divergence.md).
+//! Saves and merges the writes that a deposed leader's successor lacks (docs/guides/divergence.md).
 //!
 //! Before a copy drops such writes, give them to [`Tails::save`]. Run [`Tails::reconcile`] beside
 //! the node: it reports the tails, and carries out operators' orders through your [`Service`].

@@ -2,7 +2,8 @@
 //! runs this code.
 //!
 //! Deliberately absent: clocks, streams, retries. On the holder's side, guarantee 3
-//! (`docs/guarantees.md`) rests on this file; its rules are sections 2 and 3 of the protocol.
+//! (`docs/reference/guarantees.md`) rests on this file; its rules are sections 2 and 3 of the
+//! protocol.
 
 mod event;
 

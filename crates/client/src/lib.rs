@@ -91,7 +91,7 @@ pub use watch::{GroupWatch, WatchEvent};
 
 /// Compiles the samples of the manual.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/sdk.md")]
-#[doc = include_str!("../../../docs/shards.md")]
-#[doc = include_str!("../../../docs/replica-sets.md")]
+#[doc = include_str!("../../../docs/guides/sdk.md")]
+#[doc = include_str!("../../../docs/guides/shards.md")]
+#[doc = include_str!("../../../docs/guides/replica-sets.md")]
 struct Manual;

@@ -1,4 +1,4 @@
-//! Hosts shards so that no acknowledged write is lost (docs/replica-sets.md).
+//! Hosts shards so that no acknowledged write is lost (docs/guides/replica-sets.md).
 //!
 //! A store brings its logs and its own way to copy them: it implements [`ReplicaStorage`] and
 //! [`ReplicaLog`]. A [`ReplicaHost`] keeps the rules of `replica.proto` for it: it reopens

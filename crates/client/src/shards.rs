@@ -1,4 +1,4 @@
-//! Hosts shards on a node, for its session (docs/shards.md).
+//! Hosts shards on a node, for its session (docs/guides/shards.md).
 
 pub(crate) mod tracker;
 

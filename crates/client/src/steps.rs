@@ -1,4 +1,4 @@
-//! Carries out steps of operations on a node, for a session (docs/operations.md).
+//! Carries out steps of operations on a node, for a session (docs/guides/operations.md).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;

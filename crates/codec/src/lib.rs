@@ -1,9 +1,9 @@
 //! Encodings of the cores' types, on disk and between servers: log entries, snapshots, peer
 //! messages, handshakes.
 //!
-//! An encoding is a format version, then postcard (docs/storage.md#formats). Golden bytes in
-//! `tests/golden/` keep old versions readable. Decoders expect hostile bytes: they limit sizes and
-//! never panic. Deliberately absent: checksums (in `storage`) and framing (in the transport).
+//! An encoding is a format version, then postcard (docs/internals/storage.md#formats). Golden bytes
+//! in `tests/golden/` keep old versions readable. Decoders expect hostile bytes: they limit sizes
+//! and never panic. Deliberately absent: checksums (in `storage`) and framing (in the transport).
 
 mod error;
 mod handshake;

@@ -1,6 +1,6 @@
 //! The timing of heartbeats and elections: what a leader measures of each voter, and the timeouts,
-//! heartbeat interval and succession that it derives (docs/timing.md; Dynatune, arXiv 2507.15154;
-//! ESCAPE, arXiv 2202.09434).
+//! heartbeat interval and succession that it derives (docs/internals/timing.md; Dynatune, arXiv
+//! 2507.15154; ESCAPE, arXiv 2202.09434).
 //!
 //! No safety rule depends on it. All arithmetic is on whole nanoseconds, so that every machine gets
 //! the same result.

@@ -1,6 +1,6 @@
 //! Moves the leadership to the voter that operators prefer, with hysteresis so that it does not
 //! oscillate. A leader that is drained for maintenance hands over at once
-//! (docs/timing.md#where-the-leadership-belongs).
+//! (docs/internals/timing.md#where-the-leadership-belongs).
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,6 +1,7 @@
 //! Detects a rolled-back disk: peers tell a replica what they saw it promise, and it compares that
 //! with what it can have promised (protocol, section 7).
-//! docs/storage.md#a-disk-that-went-back-in-time explains why that is the right comparison.
+//! docs/internals/storage.md#a-disk-that-went-back-in-time explains why that is the right
+//! comparison.
 
 use std::collections::{BTreeMap, VecDeque};
 

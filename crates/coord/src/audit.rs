@@ -1,5 +1,5 @@
 //! Writes the record of who led what, when and why: what an apply changed becomes an item, and its
-//! hash a leaf of the tree (docs/record.md).
+//! hash a leaf of the tree (docs/guides/audit.md).
 //!
 //! Deliberately absent: the items themselves. Servers keep them in files.
 

@@ -1,4 +1,4 @@
-//! The list of divergences, and operators' orders about them (docs/divergence.md).
+//! The list of divergences, and operators' orders about them (docs/guides/divergence.md).
 //!
 //! Deliberately absent: the writes and the rules. Both stay on the node.
 

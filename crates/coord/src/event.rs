@@ -132,7 +132,7 @@ pub enum Event {
         /// The reports.
         reports: Vec<FaultReport>,
     },
-    /// What changed is an item of the record (docs/record.md).
+    /// What changed is an item of the record (docs/guides/audit.md).
     Recorded {
         /// Its place in the record, from 0.
         number: u64,

@@ -1,8 +1,8 @@
 //! The key space: keys with revisions, transactions, and history until compaction.
 //!
 //! It has a revision of its own, from 1 as in etcd, which sessions, marks and groups' inner changes
-//! do not move (docs/key-space.md#revisions). Watches are elsewhere: they read the changes of a
-//! version.
+//! do not move (docs/internals/key-space.md#revisions). Watches are elsewhere: they read the
+//! changes of a version.
 
 mod auth;
 mod blob;

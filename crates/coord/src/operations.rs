@@ -1,5 +1,5 @@
 //! Operations: what was ordered, how far it is, and which agents carry out steps
-//! (docs/operations.md).
+//! (docs/guides/operations.md).
 //!
 //! The `scheduler` proposes `actions` outside apply, which accepts them within the `budget`.
 //! Operators give `orders`; `agents` send `reports`.

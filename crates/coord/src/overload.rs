@@ -1,4 +1,4 @@
-//! The cluster's mode and users' rate limits (docs/operating/overload.md).
+//! The cluster's mode and users' rate limits (docs/guides/overload.md).
 //!
 //! Servers detect overload on their own. They report it here, so that planners and operators see
 //! one mode.

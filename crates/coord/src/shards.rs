@@ -1,4 +1,4 @@
-//! Shards: groups that only some nodes host, and which nodes these are (docs/shards.md).
+//! Shards: groups that only some nodes host, and which nodes these are (docs/guides/shards.md).
 //!
 //! Operators' `orders` and nodes' offers leave `requests` for a placement. The `planner` answers them
 //! and carries on moves by proposing `actions`, which apply validates.

@@ -1,5 +1,5 @@
 //! Failover of one replicated database: the logic between an agent's session, its driver and the
-//! other agents (docs/failover.md). Start with [`Manager`].
+//! other agents (docs/internals/failover.md). Start with [`Manager`].
 //!
 //! Deliberately absent: I/O, clocks and randomness, so that the simulator runs this code.
 

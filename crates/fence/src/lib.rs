@@ -1,5 +1,5 @@
 //! The fence: a module for Redis and Valkey that refuses writes after a deadline, even if the agent
-//! is dead or everything was frozen (docs/failover.md#the-fence).
+//! is dead or everything was frozen (docs/internals/failover.md#the-fence).
 //!
 //! `QUORATE.FENCE NANOSECONDS` sets the deadline on this server's `CLOCK_BOOTTIME`, and returns
 //! that clock's reading. A negative argument only reads. The server starts parked, as a replica of

@@ -103,7 +103,8 @@ pub struct Vote {
 }
 
 impl Vote {
-    /// The signed text (docs/protocol.md, "Signed votes"). No other signed text begins like it.
+    /// The signed text (docs/internals/protocol.md, "Signed votes"). No other signed text begins
+    /// like it.
     #[must_use]
     pub fn text(&self) -> Vec<u8> {
         let Self {

@@ -1,4 +1,4 @@
-//! Merges diverged writes by a service's rules (docs/divergence.md). Start with [`Merger`].
+//! Merges diverged writes by a service's rules (docs/guides/divergence.md). Start with [`Merger`].
 //!
 //! Deliberately absent: I/O and clocks, so that the simulator runs this code.
 

@@ -1,4 +1,4 @@
-//! The rules file (docs/divergence.md#rules).
+//! The rules file (docs/guides/divergence.md#rules).
 
 use serde::{Deserialize, Serialize};
 use toml::Spanned;

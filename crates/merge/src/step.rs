@@ -205,7 +205,8 @@ impl Step {
     }
 
     /// Decides by the leader's data and the service's own `check`. Call it if the ledger lacks the
-    /// write, and store the result before any other write: see docs/divergence.md#in-your-service.
+    /// write, and store the result before any other write: see
+    /// docs/guides/divergence.md#in-your-service.
     pub fn decide(
         &self,
         read: impl Fn(&Change) -> Found,

@@ -1,5 +1,5 @@
-//! The record of who led what, when and why (docs/record.md): what an item holds, the tree that
-//! seals them all, and the signed checkpoints of that tree.
+//! The record of who led what, when and why (docs/guides/audit.md): what an item holds, the tree
+//! that seals them all, and the signed checkpoints of that tree.
 //!
 //! Deliberately absent: which changes are recorded (`coord`), and the files (`storage`).
 

@@ -1,5 +1,5 @@
 //! The rules of admission: what a request costs, how long it may wait, and when waiting means
-//! overload (docs/operating/overload.md). The server does the waiting.
+//! overload (docs/guides/overload.md). The server does the waiting.
 //!
 //! Each [`Class`] has a capacity of its own, and a fair queue in front of it. Vital work has no
 //! class, and stays fast because little else is under way.

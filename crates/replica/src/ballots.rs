@@ -1,4 +1,4 @@
-//! Signed votes, and the keys that verify them (docs/protocol.md#9-signed-votes).
+//! Signed votes, and the keys that verify them (docs/internals/protocol.md#9-signed-votes).
 //!
 //! A candidate that knows that all servers can sign asks for signed votes, and puts them into the
 //! first entry of its term. Votes that others relay count only with a valid signature.

@@ -1,7 +1,8 @@
 //! A bounded ring of the batches between published versions, for streams that are slightly behind.
 //!
 //! Owns: places, and whether a stream continues or starts again from a version. Deliberately
-//! absent: the contents of a batch, locks and waiting (docs/storage.md#published-versions).
+//! absent: the contents of a batch, locks and waiting
+//! (docs/internals/storage.md#published-versions).
 
 use std::collections::VecDeque;
 

@@ -8,7 +8,8 @@
 //! A watch is *behind* if it was created in the past, or its stream's queue was full. It catches up
 //! in bounded pieces by [`KvCatchUp::scan`], without a lock, so a slow stream costs others nothing
 //! and never holds an old version. Changes are not copied for this: each version has its change
-//! log, and a watch is little more than its next revision (docs/key-space.md#the-change-log).
+//! log, and a watch is little more than its next revision
+//! (docs/internals/key-space.md#the-change-log).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

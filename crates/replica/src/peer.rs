@@ -21,7 +21,7 @@ pub enum PeerMessage {
     Consensus(Message<Envelope>),
     /// Calls of the sender's clients, for the leader. Any other receiver refuses them, so that
     /// forwarding never loops. A repeated command is neither accepted again nor answered
-    /// (docs/backbone.md#calls-at-a-follower).
+    /// (docs/internals/backbone.md#calls-at-a-follower).
     Forward {
         /// The sender's process. Call numbers start again with each, so answers to an earlier
         /// process must not count.
@@ -53,7 +53,7 @@ pub enum PeerMessage {
         digest: Option<StateDigest>,
     },
     /// A message relayed around a broken link
-    /// (docs/backbone.md#who-is-cut-off-from-the-leader-reaches-it-through-others).
+    /// (docs/internals/backbone.md#who-is-cut-off-from-the-leader-reaches-it-through-others).
     Relayed {
         /// The original sender.
         origin: ReplicaId,

@@ -1,4 +1,4 @@
-//! What the record says of the servers (docs/record.md).
+//! What the record says of the servers (docs/guides/audit.md).
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! When to save a snapshot (docs/storage.md#when-a-snapshot-is-saved). A large state makes each
-//! snapshot expensive; a long log takes memory, and time at the next start.
+//! When to save a snapshot (docs/internals/storage.md#when-a-snapshot-is-saved). A large state
+//! makes each snapshot expensive; a long log takes memory, and time at the next start.
 
 use std::time::Duration;
 

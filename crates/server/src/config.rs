@@ -39,7 +39,8 @@ pub struct TlsFiles {
     pub ca: Option<PathBuf>,
 }
 
-/// Bounds of the backbone's timing, which adapts to what the leader measures (docs/timing.md).
+/// Bounds of the backbone's timing, which adapts to what the leader measures
+/// (docs/internals/timing.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimingConfig {
     /// The shortest heartbeat interval.

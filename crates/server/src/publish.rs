@@ -2,8 +2,8 @@
 //!
 //! Reads and streams never block apply: a reader holds a version, a stream a place in the ring. The
 //! ring is bounded, also in time. A stream that falls out of it starts over from a version
-//! (docs/storage.md#published-versions). The ring itself is the replica crate's [`Feed`], so that
-//! the simulator runs it, too.
+//! (docs/internals/storage.md#published-versions). The ring itself is the replica crate's [`Feed`],
+//! so that the simulator runs it, too.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};

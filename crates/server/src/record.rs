@@ -1,4 +1,5 @@
-//! This server's copy of the audit log, beside the path of commits (docs/record.md#how-it-works).
+//! This server's copy of the audit log, beside the path of commits
+//! (docs/guides/audit.md#how-it-works).
 
 pub(crate) mod exchange;
 pub(crate) mod keeper;

@@ -1,5 +1,5 @@
 //! Moves the backbone's leadership away from a server that is persistently slower than another
-//! (docs/timing.md#a-slow-leader).
+//! (docs/internals/timing.md#a-slow-leader).
 //!
 //! A leader cannot tell its own delay from its followers' by round trips. So it puts its own into
 //! the log, and a follower that is much faster asks for the leadership.

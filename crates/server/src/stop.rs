@@ -54,7 +54,7 @@ impl StopReason {
                 | quorate_consensus::FatalError::NoMajorityState { .. },
             ) => Some(quorate_storage::STATE_DIFFERS),
             Self::ApplyPanicked(_) => Some(
-                "keep the data directory and report this bug; if most servers stop at this entry, start a fixed release, or drop the entry with `quorate recover --stop-before INDEX`: see docs/operating/apply-panic.md",
+                "keep the data directory and report this bug; if most servers stop at this entry, start a fixed release, or drop the entry with `quorate recover --stop-before INDEX`: see docs/guides/apply-panic.md",
             ),
             Self::Reload => Some("a restart loads the snapshot alone"),
             Self::Asked | Self::Panicked { .. } => None,

@@ -1,4 +1,5 @@
-//! What must never happen: one file per property, each citing its guarantee (docs/guarantees.md).
+//! What must never happen: one file per property, each citing its guarantee
+//! (docs/reference/guarantees.md).
 //!
 //! Checkers see only what an outside observer with true time could see: published versions,
 //! answers, beliefs, and writes at the resource. This file lists them and passes them what was

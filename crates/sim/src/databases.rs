@@ -1,4 +1,5 @@
-//! A small world of replicated databases under their agents (docs/simulation.md#databases).
+//! A small world of replicated databases under their agents
+//! (docs/internals/simulation.md#databases).
 //!
 //! It runs the shipping state machine, planners and `Manager`, around a model of Redis with the
 //! fence. The checks read only that model.
@@ -176,7 +177,8 @@ impl World {
                 return self.check_merges();
             }
         }
-        // A second copy can lose its vote while the first is being repaired: docs/failover.md.
+        // A second copy can lose its vote while the first is being repaired:
+        // docs/internals/failover.md.
         let has_lost = self.counts.contains_key("databases that lose data");
         if has_lost && self.intact_primary.is_none() && self.is_blocked() {
             self.count(if self.weather == Weather::Ruinous {

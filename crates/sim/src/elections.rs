@@ -1,5 +1,5 @@
 //! Counts how many elections the first round of candidacies decides. Only elections without faults
-//! count, because the others say nothing about the protocol (docs/simulation.md).
+//! count, because the others say nothing about the protocol (docs/internals/simulation.md).
 
 use std::collections::BTreeSet;
 

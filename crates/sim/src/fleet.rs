@@ -1,5 +1,5 @@
 //! A third world: operations over hosts whose real health the servers cannot see
-//! (docs/simulation.md#fleet).
+//! (docs/internals/simulation.md#fleet).
 //!
 //! It runs the shipping state machine and scheduler, in ticks. The backbone is one log that never
 //! fails. The checks look only at the hosts, and at what the operator was told and has decided.

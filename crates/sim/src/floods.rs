@@ -1,4 +1,5 @@
-//! A fourth world: floods of writes against three servers' admission (docs/simulation.md#floods).
+//! A fourth world: floods of writes against three servers' admission
+//! (docs/internals/simulation.md#floods).
 //!
 //! Costs, queues, overload and the mode are the shipping code. The log is one queue that takes time
 //! by its own measure. The checks see only what callers waited, and the mode that operators saw.

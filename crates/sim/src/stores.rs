@@ -1,5 +1,5 @@
 //! A second, smaller world: nodes that keep real logs of writes under the rules of `replica.proto`
-//! (docs/simulation.md#stores).
+//! (docs/internals/simulation.md#stores).
 //!
 //! It runs the shipping state machine, planners, `LeaseCore` and `ReplicaCore`. The backbone is one
 //! log that never fails, since the main world covers it; that makes room for many more elections,

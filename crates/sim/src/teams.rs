@@ -1,5 +1,6 @@
 //! Two teams share a cluster, with the same node names, while roles and approval rules change
-//! (docs/simulation.md#teams). It runs the shipping state machine and planners on one log.
+//! (docs/internals/simulation.md#teams). It runs the shipping state machine and planners on one
+//! log.
 
 mod checker;
 mod users;

@@ -29,7 +29,8 @@ use crate::stream::{Down, Sender, Up};
 use crate::trace::Trace;
 use crate::watch::{WATCHERS, Watcher};
 
-/// Checkers of guarantees that hold only while clocks keep their bound (docs/guarantees.md).
+/// Checkers of guarantees that hold only while clocks keep their bound
+/// (docs/reference/guarantees.md).
 const REST_ON_CLOCKS: [&str; 5] = [
     "believed_tenures_never_overlap",
     "sessions_never_expire_early",

@@ -55,7 +55,7 @@ fn a_silent_contender_blocks_a_poll_of_all_after_an_unclean_end_as_documented() 
     let (size, property) = sizes::silent();
     let after_release = live_one("after a release", &size, property);
     if let Some(violation) = &after_release.violation {
-        panic!("docs/groups.md#who-must-answer-a-poll: {violation}");
+        panic!("docs/internals/groups.md#who-must-answer-a-poll: {violation}");
     }
     let Some(promise) = size.promise else {
         panic!("liveness needs a promise");

@@ -185,7 +185,7 @@ pub enum StorageError {
 }
 
 /// What to do about a member whose state differs from the others'.
-pub const STATE_DIFFERS: &str = "keep this data directory as evidence, and replace the member (`quorate member replace`); if no majority is left, see \"States that differ\" in docs/operating/server.md";
+pub const STATE_DIFFERS: &str = "keep this data directory as evidence, and replace the member (`quorate member replace`); if no majority is left, see \"States that differ\" in docs/reference/server.md";
 
 impl StorageError {
     /// What the operator can do, on one line.

@@ -21,7 +21,7 @@
 //!   and the log refuses to open.
 //!
 //! A batch that is too large for its slot is synced first. Then a marker in the slot proves it,
-//! with a second sync. Alternatives and measurements: docs/storage.md#the-log.
+//! with a second sync. Alternatives and measurements: docs/internals/storage.md#the-log.
 //!
 //! # Segments
 //!
@@ -32,7 +32,7 @@
 //!
 //! To repair a damaged log, the replica writes all of it from memory, as one batch in a new
 //! segment: truncate everything, append everything. Older segments then no longer matter
-//! (docs/storage.md#looking-for-rot).
+//! (docs/internals/storage.md#looking-for-rot).
 
 mod frame;
 pub(crate) mod segment;

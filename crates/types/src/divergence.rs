@@ -1,5 +1,5 @@
-//! Divergences: writes that one copy has, and its leader's history lacks (docs/divergence.md). The
-//! servers know only their range and their number.
+//! Divergences: writes that one copy has, and its leader's history lacks
+//! (docs/guides/divergence.md). The servers know only their range and their number.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! Replica sets: the nodes whose copies of a shard count, and what servers and nodes tell each
-//! other about them (docs/replica-sets.md).
+//! other about them (docs/guides/replica-sets.md).
 
 use std::fmt;
 

@@ -187,7 +187,7 @@ mod tests {
 
     #[test]
     fn slot_of_a_key_never_changes_and_keys_spread() {
-        // The vectors of docs/shards.md.
+        // The vectors of docs/guides/shards.md.
         for (key, slot) in [
             ("", 62_762),
             ("a", 704),

@@ -49,7 +49,7 @@ pub enum OverduePolicy {
 }
 
 /// How many contenders must report a live but faulty holder to depose it
-/// (docs/groups.md#contenders-may-depose-a-faulty-holder).
+/// (docs/internals/groups.md#contenders-may-depose-a-faulty-holder).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum DeposeQuorum {

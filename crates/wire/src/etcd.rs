@@ -2,7 +2,7 @@
 //!
 //! Unlike those of `quorate.v1`, these types are used without conversion: etcd's messages are a
 //! contract of their own, and plain types would only repeat them
-//! (docs/key-space.md#etcds-messages).
+//! (docs/internals/key-space.md#etcds-messages).
 
 /// Keys and their changes.
 pub mod mvccpb {

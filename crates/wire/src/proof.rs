@@ -1,5 +1,5 @@
 //! Proofs of tenures: JSON Web Tokens (RFC 7519) signed with members' Ed25519 keys, so that every
-//! language's usual library verifies them (docs/proofs.md).
+//! language's usual library verifies them (docs/guides/proofs.md).
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};

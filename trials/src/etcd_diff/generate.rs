@@ -178,7 +178,8 @@ impl Generator {
         vec![plain(op)]
     }
 
-    /// An operation whose permissions etcd and ours check alike (see docs/etcd-compatibility.md).
+    /// An operation whose permissions etcd and ours check alike (see
+    /// docs/reference/etcd-compatibility.md).
     fn guarded(&mut self, who: &Who) -> Op {
         match self.rng.u32(0..100) {
             0..40 => Op::Range(self.range()),

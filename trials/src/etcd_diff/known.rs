@@ -1,4 +1,4 @@
-//! The intended differences and their reasons, as in `docs/etcd-compatibility.md`.
+//! The intended differences and their reasons, as in `docs/reference/etcd-compatibility.md`.
 
 mod ties;
 

@@ -1,5 +1,5 @@
-//! Saves and merges a database's tails (docs/divergence.md). That waits for the disk, so it runs on
-//! threads of its own, and delays no failover.
+//! Saves and merges a database's tails (docs/guides/divergence.md). That waits for the disk, so it
+//! runs on threads of its own, and delays no failover.
 
 use std::io;
 use std::path::Path;

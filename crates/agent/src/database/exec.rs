@@ -1,4 +1,5 @@
-//! The driver for any database: commands in the agent's file (docs/failover.md#the-driver-exec).
+//! The driver for any database: commands in the agent's file
+//! (docs/internals/failover.md#the-driver-exec).
 
 pub(super) mod tail;
 

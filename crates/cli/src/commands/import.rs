@@ -30,7 +30,7 @@ use sink::Sink;
 const RESERVED: &[u8] = b"/quorate/";
 
 const STEPS: &str = "\
-These steps never leave two leaders (docs/operating/moving-from-etcd.md):
+These steps never leave two leaders (docs/guides/moving-from-etcd.md):
   1. Run quorate import etcd --from http://etcd:2379 --to http://quorate:2379
      It copies everything, then follows changes. Leave it running.
   2. Stop everything that writes to the source, or lock it out: enable authentication with a user

@@ -1,5 +1,5 @@
 //! `quorate redis`: daily work on a replicated database. It is a set with one shard, whose nodes
-//! are agents (docs/redis.md).
+//! are agents (docs/guides/redis.md).
 
 mod import;
 mod ports;

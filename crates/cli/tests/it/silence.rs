@@ -13,7 +13,7 @@ use crate::harness::Cluster;
 use crate::nodes::fleet;
 
 const TTL: Duration = Duration::from_secs(4);
-/// How much a change of leaders may add (docs/guarantees.md, 9).
+/// How much a change of leaders may add (docs/reference/guarantees.md, 9).
 const LATE_MAX: Duration = Duration::from_secs(3);
 const EVERY: Duration = Duration::from_secs(2);
 

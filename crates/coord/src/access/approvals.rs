@@ -1,4 +1,4 @@
-//! Changes that wait until enough others approve (docs/access.md#approvals).
+//! Changes that wait until enough others approve (docs/guides/access.md#approvals).
 //!
 //! The last approval makes the change in its own entry, with the same checks as if it had been
 //! ordered then. A change of the members is not part of this state: the server that sent the last

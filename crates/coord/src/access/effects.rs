@@ -1,4 +1,4 @@
-//! The approvals that a command needs, by what it would do (docs/access.md#approvals).
+//! The approvals that a command needs, by what it would do (docs/guides/access.md#approvals).
 
 use quorate_types::{
     AccessRole, Action, ApprovalRule, DeposeQuorum, GroupName, GroupSpec, OperationPlan,

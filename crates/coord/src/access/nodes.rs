@@ -1,5 +1,5 @@
 //! Where nodes may lead, host shards and run steps. A role counts for as long as it is used, not
-//! only when a node asks (docs/access.md#when-a-right-ends).
+//! only when a node asks (docs/guides/access.md#when-a-right-ends).
 
 use quorate_types::{
     AccessRole, Action, GroupName, NodeName, OperationStep, Principal, SessionId, StepCondition,

@@ -2,7 +2,7 @@
 //!
 //! A report is a vote about one tenure. The report that completes the quorum deposes the holder,
 //! and the tenure then ends like any other that is revoked (protocol, section 3). The reasons for
-//! the quorum's size are in docs/groups.md#contenders-may-depose-a-faulty-holder.
+//! the quorum's size are in docs/internals/groups.md#contenders-may-depose-a-faulty-holder.
 
 use std::sync::Arc;
 

@@ -146,8 +146,9 @@ impl State {
             }
         };
         // After a release at a known position a silent contender holds no acknowledged data beyond
-        // it, so it is not waited for beyond the deadline (docs/groups.md#who-must-answer-a-poll).
-        // The number of answers that a policy names is always required.
+        // it, so it is not waited for beyond the deadline
+        // (docs/internals/groups.md#who-must-answer-a-poll). The number of answers that a policy
+        // names is always required.
         let is_skipping = at_deadline
             && group.has_complete_release()
             && matches!(

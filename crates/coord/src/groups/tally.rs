@@ -1,5 +1,5 @@
 //! Decides a poll from feature level 3 on: whether enough copies have answered, and who has the
-//! data (docs/groups.md#who-must-answer-a-poll).
+//! data (docs/internals/groups.md#who-must-answer-a-poll).
 
 use quorate_types::{
     DataPosition, ElectionPolicy, FencingToken, Member, NodeAdmission, NodeName, Phase, PollAnswer,

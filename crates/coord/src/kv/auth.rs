@@ -1,5 +1,5 @@
 //! Users, roles and their rights: part of the replicated state, by the rules of etcd's auth store
-//! (docs/key-space.md#users-and-tokens).
+//! (docs/internals/key-space.md#users-and-tokens).
 //!
 //! The server hashes passwords, and makes and checks tokens. Here a hash is opaque bytes.
 

@@ -1,5 +1,5 @@
 //! Changes of replica sets and of slots. The planner proposes one at a time, and it takes effect
-//! only when the shard's leader confirms it (docs/replica-sets.md#changing-a-replica-set).
+//! only when the shard's leader confirms it (docs/guides/replica-sets.md#changing-a-replica-set).
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;

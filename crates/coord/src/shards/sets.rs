@@ -1,4 +1,5 @@
-//! Replica sets: which copies of a shard count, and who votes in its polls (docs/replica-sets.md).
+//! Replica sets: which copies of a shard count, and who votes in its polls
+//! (docs/guides/replica-sets.md).
 //!
 //! A set of shards has them once a node hosts it by `HostReplicas`. `changes` alters them,
 //! `reports` takes the nodes' reports, and `directives` tells the nodes.

@@ -1,4 +1,4 @@
-//! Finds the writes of a copy that its leader's history lacks (docs/divergence.md).
+//! Finds the writes of a copy that its leader's history lacks (docs/guides/divergence.md).
 
 use quorate_types::{DataPosition, FencingToken, TailRange};
 use serde::{Deserialize, Serialize};

@@ -92,9 +92,9 @@ fn followers_apply_a_large_entry_ahead_and_show_it_once_the_leader_has_applied_i
     );
 }
 
-/// The trace of docs/protocol.md, section 1, large entries. If the revocation were applied
-/// elsewhere before the leader's answers include it, the next leader would end the tenure while its
-/// holder still relies on a later answer.
+/// The trace of docs/internals/protocol.md, section 1, large entries. If the revocation were
+/// applied elsewhere before the leader's answers include it, the next leader would end the tenure
+/// while its holder still relies on a later answer.
 #[test]
 fn a_revocation_behind_a_large_entry_is_applied_nowhere_before_the_leaders_answers_carry_it() {
     let mut cluster = Cluster::of(3);

@@ -1,4 +1,4 @@
-//! Proofs of tenures, signed with this server's key (docs/proofs.md).
+//! Proofs of tenures, signed with this server's key (docs/guides/proofs.md).
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ pub(super) fn of(status: &Status, version: &Version, overload: Option<String>) -
     if status.role == Role::Leader {
         warnings.extend(version.state.alarms().map(|(kind, member)| {
             let name = crate::etcd::alarm_name(kind);
-            let way_out = "see docs/operating/key-space.md";
+            let way_out = "see docs/guides/key-space.md";
             Warning::new(
                 "alarm",
                 format!(
@@ -135,7 +135,7 @@ fn of_planner(fault: PlannerFault) -> Warning {
 }
 
 pub(super) fn of_audit_damage() -> Warning {
-    let message = "its audit log is damaged or incomplete, and no other server has repaired it; see docs/record.md#damage";
+    let message = "its audit log is damaged or incomplete, and no other server has repaired it; see docs/guides/audit.md#damage";
     Warning::new("audit_damaged", message.to_owned())
 }
 

@@ -11,8 +11,8 @@ const QUOTA_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 const WATCH_PROGRESS_INTERVAL: Duration = Duration::from_secs(600);
 
 /// How long a token is valid by default. etcd's tokens expire five minutes after their last use,
-/// but no server remembers ours (docs/key-space.md#users-and-tokens). Clients that authenticate
-/// only once must keep working.
+/// but no server remembers ours (docs/internals/key-space.md#users-and-tokens). Clients that
+/// authenticate only once must keep working.
 const AUTH_TOKEN_TTL: Duration = Duration::from_secs(30 * 24 * 3_600);
 /// The default of etcd.
 const BCRYPT_COST: u32 = 10;

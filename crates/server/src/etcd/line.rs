@@ -5,7 +5,7 @@
 //! the key space, so it survives any server.
 //!
 //! Unlike in etcd, a call succeeds only if its key is still there in a linearizable read
-//! (docs/key-space.md#locks-and-elections).
+//! (docs/internals/key-space.md#locks-and-elections).
 //!
 //! Several calls may share a lease, and so a key: one that was given up, for example, and its retry
 //! at another server. A call that gives up must not delete the key of one that was told that it

@@ -1,5 +1,5 @@
 //! Holds locks back after a restore, while a holder in the old cluster may still believe in its own
-//! (docs/operating/snapshots.md#restore).
+//! (docs/guides/snapshots.md#restore).
 
 use std::sync::OnceLock;
 use std::time::Duration;

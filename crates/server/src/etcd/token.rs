@@ -1,5 +1,6 @@
 //! Authentication tokens. They are stateless, and signed with a key from the replicated state, so
-//! that every server accepts them, after a restart, too (docs/key-space.md#users-and-tokens).
+//! that every server accepts them, after a restart, too
+//! (docs/internals/key-space.md#users-and-tokens).
 //!
 //! A token holds no rights: they are looked up with each call.
 

@@ -1,4 +1,4 @@
-//! The limits of the client port (docs/operating/server.md#limits-of-the-client-port). The defaults
+//! The limits of the client port (docs/reference/server.md#limits-of-the-client-port). The defaults
 //! of `h2` are made for browsers, and close the connections of healthy gRPC clients.
 
 use std::error::Error;

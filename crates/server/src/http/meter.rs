@@ -1,5 +1,5 @@
 //! Counts the time and the memory of every call, whatever its API, and refuses what does not fit
-//! (docs/operating/overload.md#at-the-port). A handler cannot forget this, and it begins before the
+//! (docs/guides/overload.md#at-the-port). A handler cannot forget this, and it begins before the
 //! request has arrived.
 
 use std::pin::Pin;

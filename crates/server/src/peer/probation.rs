@@ -45,7 +45,7 @@ impl Probation {
                 answers.had_other_disk = true;
                 tracing::error!(
                     peer = peer.0,
-                    "a peer knows this member with another disk, so it takes no part: see docs/operating/errors.md"
+                    "a peer knows this member with another disk, so it takes no part: see docs/reference/errors.md"
                 );
             }
         });

@@ -327,7 +327,7 @@ struct Hands {
 
 impl Hands {
     /// Sends the messages that waited for writes that are now durable. Such messages are sent
-    /// nowhere else (docs/backbone.md#raft-driven-from-outside).
+    /// nowhere else (docs/internals/backbone.md#raft-driven-from-outside).
     fn release_held(&mut self, through: WriteSeq) {
         while self
             .held

@@ -1,6 +1,6 @@
 //! Operators get true answers about membership changes: a change is only reported as done when it
 //! is, and only refused for a real reason. After a lost answer they may ask again, and a change
-//! that was already made counts as done (docs/operating/members.md).
+//! that was already made counts as done (docs/guides/members.md).
 //!
 //! This states what each change must achieve, in terms of the configuration after it. It does not
 //! check refusals for a lost quorum: in the calm there are none.

@@ -1,5 +1,5 @@
 //! A node deletes a shard's data only if a committed entry took the replica away after the node was
-//! last told to host it (docs/shards.md). An ended session or a lagging server is no reason.
+//! last told to host it (docs/guides/shards.md). An ended session or a lagging server is no reason.
 
 use std::collections::BTreeMap;
 

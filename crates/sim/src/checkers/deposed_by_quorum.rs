@@ -1,5 +1,5 @@
 //! A holder is only deposed by enough reports of others: live contenders that sent them within the
-//! group's window (docs/groups.md#contenders-may-depose-a-faulty-holder).
+//! group's window (docs/internals/groups.md#contenders-may-depose-a-faulty-holder).
 
 use std::collections::BTreeMap;
 

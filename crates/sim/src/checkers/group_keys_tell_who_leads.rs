@@ -1,5 +1,5 @@
 //! The key of each group shows etcd's clients who leads it: its JSON matches the group's state
-//! (docs/etcd-compatibility.md).
+//! (docs/reference/etcd-compatibility.md).
 
 use quorate_coord::{GROUP_KEYS_PREFIX, Group, State};
 use quorate_replica::AppliedEntry;

@@ -1,5 +1,5 @@
 //! The key space answers, and enforces users' rights, like a simple reference implementation
-//! (guarantee 2; docs/etcd-compatibility.md).
+//! (guarantee 2; docs/reference/etcd-compatibility.md).
 //!
 //! The reference ([`crate::reference`]) follows the changes that `key_space_follows_rules` records.
 //! This compares the answers and effects of committed commands, and the answers to reads.

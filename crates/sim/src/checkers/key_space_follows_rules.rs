@@ -1,7 +1,7 @@
-//! The key space only changes by its rules (guarantee 2, docs/key-space.md#revisions). Revisions
-//! have no gaps. The end of a session deletes its attached keys at one revision of its own; without
-//! attached keys it changes nothing. Keys of groups change together with their groups. Apart from
-//! these, only users' writes move the revision.
+//! The key space only changes by its rules (guarantee 2, docs/internals/key-space.md#revisions).
+//! Revisions have no gaps. The end of a session deletes its attached keys at one revision of its
+//! own; without attached keys it changes nothing. Keys of groups change together with their groups.
+//! Apart from these, only users' writes move the revision.
 //!
 //! This keeps the record of all changes in order, which `key_watches_unbroken` also reads. From it,
 //! it derives each key's numbers and each lease's keys.

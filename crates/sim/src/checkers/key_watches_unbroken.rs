@@ -1,6 +1,6 @@
 //! Watches of keys have no gap and no repetition, and keep the key space's order, over reconnects,
 //! slow streams and compactions (guarantee 2). A watch is told that history is gone when it is, and
-//! only then (docs/key-space.md#the-change-log).
+//! only then (docs/internals/key-space.md#the-change-log).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

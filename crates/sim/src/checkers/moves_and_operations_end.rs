@@ -1,5 +1,5 @@
 //! After the faults, every operation ends, and every shard comes to rest with as many copies on the
-//! nodes' disks as its set asks for (docs/shards.md, docs/operations.md).
+//! nodes' disks as its set asks for (docs/guides/shards.md, docs/guides/operations.md).
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! A replica of a shard goes only while as many others as were asked for can lead, and all keys
-//! belong to one shard each (docs/shards.md).
+//! belong to one shard each (docs/guides/shards.md).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! While access control is on, a command is refused exactly if its caller lacks the role
-//! (docs/access.md).
+//! (docs/guides/access.md).
 //!
 //! Roles are followed from the log, and compared as plain text: not by the code under test.
 

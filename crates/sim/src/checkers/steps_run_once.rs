@@ -1,5 +1,5 @@
 //! Operations work on no more nodes at once than they may, on no node twice at the same time, and
-//! each step takes effect by its newest order alone (docs/operations.md).
+//! each step takes effect by its newest order alone (docs/guides/operations.md).
 
 use std::collections::{BTreeMap, BTreeSet};
 

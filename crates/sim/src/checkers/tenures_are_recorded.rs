@@ -1,5 +1,5 @@
 //! The record has every beginning and end of a tenure once, its items are numbered without gaps, and
-//! the state's tree seals just these items (docs/record.md).
+//! the state's tree seals just these items (docs/guides/audit.md).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! The first entry of a leader's term proves its election: it carries genuine votes of a quorum
-//! (docs/protocol.md, section 9).
+//! (docs/internals/protocol.md, section 9).
 
 use std::collections::BTreeMap;
 

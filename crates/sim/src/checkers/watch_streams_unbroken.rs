@@ -1,6 +1,6 @@
 //! Watch streams have no gap and no repetition, and keep the log's order, over reconnects and
 //! changes of server (guarantee 2). A watcher that falls behind is told to start over; nothing is
-//! skipped silently (docs/storage.md#published-versions).
+//! skipped silently (docs/internals/storage.md#published-versions).
 //!
 //! For each watcher, this derives from the committed log what the watcher should know at its
 //! position. Every message must be exactly what the log adds to that.

@@ -34,7 +34,7 @@ pub(super) struct Redis {
     pub(super) deadline: Time,
     pub(super) is_paused: bool,
     /// Its node has left the set, and its agent has yet to park it. `WAIT` must not count it then:
-    /// docs/failover.md#what-is-not-promised.
+    /// docs/internals/failover.md#what-is-not-promised.
     pub(super) is_stray: bool,
 }
 

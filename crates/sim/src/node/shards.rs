@@ -1,5 +1,5 @@
-//! A node that hosts shards as docs/shards.md says: it loads and deletes what the SDK's shard logic
-//! tells it to, and contends once a replica is loaded. Its disk outlives its process.
+//! A node that hosts shards as docs/guides/shards.md says: it loads and deletes what the SDK's
+//! shard logic tells it to, and contends once a replica is loaded. Its disk outlives its process.
 
 use quorate_client::{ShardEvent, ShardTracker};
 use quorate_types::{GroupName, HostedShard, Revision};

@@ -2,8 +2,8 @@
 //!
 //! A holder releases a tenure only when nothing is in flight. If its predecessor did not release,
 //! it first looks for work left open. Services must do the same, or a handover may lose work
-//! (docs/guarantees.md). The checker `drained_work_is_settled` verifies that the state machine
-//! reports predecessors correctly.
+//! (docs/reference/guarantees.md). The checker `drained_work_is_settled` verifies that the state
+//! machine reports predecessors correctly.
 
 use std::collections::BTreeSet;
 

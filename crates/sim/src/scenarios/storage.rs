@@ -6,8 +6,8 @@ use crate::faults::{CrashPoint, Fault, Shape, SnapshotCut};
 /// A member starts from an old disk while the leader, which remembers its acknowledgements, is cut
 /// off. It first meets the third server, and adopts a newer term. When the leader returns, the
 /// member must still be told and stop, although its memory is now newer than what it forgot
-/// (docs/storage.md#a-disk-that-went-back-in-time). Clients are nearly idle, so that no pending
-/// entry is held by only these two.
+/// (docs/internals/storage.md#a-disk-that-went-back-in-time). Clients are nearly idle, so that no
+/// pending entry is held by only these two.
 pub(super) const RESTORED_DISK_ADOPTS_TERM: Scenario = Scenario {
     name: "restored-disk-adopts-term",
     rule: "7",

@@ -144,8 +144,8 @@ pub(super) const REVOKED_IN_SNAPSHOT: Scenario = Scenario {
 
 /// The node with the newest data leads as many groups as it may. Groups with the freshest policy
 /// must not go to a node behind the released position because of that
-/// (docs/groups.md#the-freshest-data-come-before-a-nodes-limits): the group waits, or the full node
-/// gives up another one.
+/// (docs/internals/groups.md#the-freshest-data-come-before-a-nodes-limits): the group waits, or the
+/// full node gives up another one.
 pub(super) const FRESHEST_ON_FULL_NODE: Scenario = Scenario {
     name: "freshest-on-full-node",
     rule: "4",

@@ -1,4 +1,4 @@
-//! A plan as a file, in TOML or JSON (docs/operations.md#plans).
+//! A plan as a file, in TOML or JSON (docs/guides/operations.md#plans).
 
 use std::path::Path;
 
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn the_plan_in_the_manual_survives_a_dry_run() {
-        let manual = include_str!("../../../../../docs/operations.md");
+        let manual = include_str!("../../../../../docs/guides/operations.md");
         let (_, sample) = manual.split_once("```toml\ntitle").unwrap();
         let sample = format!("title{}", sample.split_once("```").unwrap().0);
         let (plan, pacing) = parse(&sample).unwrap();
