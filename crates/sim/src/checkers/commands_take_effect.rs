@@ -314,7 +314,14 @@ impl Step<'_> {
                 .is_none_or(|next| next.session != session.id || next.ready == Some(*position)),
             Report::Failed => {
                 let succeeds = held.successor.as_ref().map(|next| next.session);
-                !is_holder && succeeds != Some(session.id) && !held.asked.contains_key(&session.id)
+                // With a cool-down of 0, the same entry may choose a dismissed successor anew.
+                let is_dismissed = self.entry.events.iter().any(|it| {
+                    matches!(it, Event::Directive { session: to, directive }
+                        if *to == session && directive.tenure == *tenure && *directive.kind == quorate_types::DirectiveKind::StandBy)
+                });
+                !is_holder
+                    && (succeeds != Some(session.id) || is_dismissed)
+                    && !held.asked.contains_key(&session.id)
             }
             Report::Released { .. } => false,
             Report::Declined => phase == Phase::Active,
