@@ -427,6 +427,7 @@ fn any_server_takes_a_keep_alive_and_a_command_and_a_read() {
 #[test]
 fn a_keep_alive_that_a_connection_lost_is_sent_again_on_the_next() {
     let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
     let session = cluster.open("n1");
     let (peer, follower) = (cluster.leader(), cluster.follower());
     let call = cluster.call(follower, Request::KeepAlive { session, seq: 1 });

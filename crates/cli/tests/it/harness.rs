@@ -5,6 +5,8 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use quorate_client::api::ServerStatus;
@@ -160,10 +162,13 @@ impl Drop for Process {
 /// Ports below the kernel's range for outgoing connections, so that a restarted server finds its
 /// port free.
 pub(crate) fn free_ports(count: usize) -> Vec<u16> {
-    let random = RandomState::new();
+    // In sequence, because another test may not listen on its ports yet.
+    static NEXT: LazyLock<AtomicU64> =
+        LazyLock::new(|| AtomicU64::new(RandomState::new().hash_one(0) % 8_000));
     let mut found = BTreeSet::new();
-    for attempt in 0..10_000_u64 {
-        let port = 12_000 + u16::try_from(random.hash_one(attempt) % 8_000).expect("small");
+    for _ in 0..8_000 {
+        let port =
+            12_000 + u16::try_from(NEXT.fetch_add(1, Ordering::Relaxed) % 8_000).expect("small");
         if TcpListener::bind(("127.0.0.1", port)).is_ok() {
             found.insert(port);
         }
@@ -180,7 +185,7 @@ pub(crate) struct Cluster {
     data: Vec<PathBuf>,
     servers: Vec<Option<Process>>,
     /// Flags of every server, in addition to its addresses.
-    flags: Vec<String>,
+    pub(crate) flags: Vec<String>,
 }
 
 impl Cluster {

@@ -155,9 +155,9 @@ mod tests {
         };
         link.push(answers(1));
         link.push(forward(2));
-        link.lock().early[0].0 -= EARLY_FOR;
+        link.lock().early[1].0 -= EARLY_FOR;
         link.push(forward(3));
         link.open();
-        assert_eq!(link.take(100).await, vec![forward(3)]);
+        assert_eq!(link.take(100).await, vec![answers(1), forward(3)]);
     }
 }
