@@ -154,6 +154,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} replicas cannot save their diverged writes: see quorate divergence list."
+      - alert: QuorateTraceExportFails
+        expr: quorate_trace_export_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot export traces. Its log says why."
       - alert: QuorateAuditDamaged
         expr: quorate_audit_damaged > 0
         for: 10m

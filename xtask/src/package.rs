@@ -28,6 +28,7 @@ pub(crate) fn run() -> anyhow::Result<()> {
     }
     finish(&mut cargo(&[
         "build",
+        "--no-default-features",
         "--profile",
         PROFILE,
         "--locked",

@@ -5,6 +5,7 @@ pub(crate) mod config;
 mod divergence;
 mod exec;
 mod hosting;
+mod lag;
 mod peers;
 mod redis;
 mod runner;

@@ -121,6 +121,8 @@ pub(crate) enum Command {
     Demo(crate::demo::DemoArgs),
     /// Show the servers, the groups in each phase, and pending operations.
     Status(status::StatusArgs),
+    /// Report failovers by cause, and say what to tune.
+    Advise(crate::commands::advise::AdviseArgs),
     /// Create, list and change groups, or move their leadership.
     Group(group::GroupArgs),
     /// List or drain nodes, the processes of your service.
@@ -136,7 +138,7 @@ pub(crate) enum Command {
     Op(op::OpArgs),
     /// Carry out steps of operations on this node.
     Agent(agent::AgentArgs),
-    /// Parts of the keys: which nodes host and lead them, and moving, splitting and merging them.
+    /// Place, move, split and merge shards.
     Shards(shards::ShardsArgs),
     /// Run replicated Redis or Valkey: create a set, show it, switch its primary, change it.
     Redis(crate::commands::redis::RedisArgs),
@@ -173,8 +175,7 @@ pub(crate) enum Command {
     /// blocked in this way, who would lead, and from which position on writes would be lost. Only
     /// --yes changes anything. It needs the right to a forced transfer.
     AcceptLoss(crate::commands::accept_loss::AcceptLossArgs),
-    /// Print the transitions that a tenure can make, who starts and approves them, and what each
-    /// requires.
+    /// Print the transitions of a tenure, and who starts and approves each.
     Contract(contract::ContractArgs),
     /// Run COMMAND for each group that this node leads, while it leads.
     ///
@@ -221,7 +222,7 @@ pub(crate) struct ExecArgs {
 
 /// The command line. The flag `--min-safe` can also be set as `QUORATE_MIN_SAFE`.
 pub(crate) fn command() -> clap::Command {
-    with_environment(Cli::command())
+    crate::help::grouped(with_environment(Cli::command()))
 }
 
 /// Subcommands of `quorate member` that describe another server than the one that the environment

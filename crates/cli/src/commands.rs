@@ -2,6 +2,7 @@
 
 pub(crate) mod accept_loss;
 pub(crate) mod access;
+pub(crate) mod advise;
 pub(crate) mod agent;
 pub(crate) mod approvals;
 pub(crate) mod audit;

@@ -75,6 +75,7 @@ impl DemoArgs {
                     let endpoints = stage.endpoints().join(",");
                     reporter.say("the servers and nodes keep running until Ctrl-C:");
                     reporter.say(&format!("export QUORATE_ENDPOINTS={endpoints}"));
+                    stage.cluster.announce_console();
                     signals.next().await;
                 }
                 Ok(0)
@@ -97,6 +98,7 @@ impl DemoArgs {
         reporter: &mut Reporter,
     ) -> anyhow::Result<Stage> {
         let mut stage = Stage::new(directory, self.groups, self.nodes, self.ttl_ms).await?;
+        stage.cluster.announce_console();
         let played = steps::play(&mut stage, reporter).await;
         let findings = match (stage.findings().await, &played) {
             (Ok(findings), _) => findings,

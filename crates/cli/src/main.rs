@@ -9,8 +9,10 @@ mod commands;
 mod context;
 mod demo;
 mod exit;
+mod help;
 mod hint;
 mod input;
+mod logging;
 mod output;
 mod plan;
 mod signals;
@@ -94,6 +96,7 @@ fn start(context: Context, command: Command) -> anyhow::Result<u8> {
             Command::DemoNode(node) => node.run(&context).await,
             Command::DemoStoreNode(node) => node.run(&context).await,
             Command::Status(status) => status.run(&context).await,
+            Command::Advise(advise) => advise.run(&context).await,
             Command::Group(group) => group.run(&context).await,
             Command::Node(node) => node.run(&context).await,
             Command::Session(session) => session.run(&context).await,

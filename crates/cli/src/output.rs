@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal, Write};
 use clap::ValueEnum;
 use quorate_text::{is_unprintable, printable};
 use serde::Serialize;
+use unicode_width::UnicodeWidthStr as _;
 
 /// Output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -46,7 +47,7 @@ impl Table {
         let mut widths: Vec<usize> = self.headings.iter().map(|h| h.chars().count()).collect();
         for row in &self.rows {
             for (width, cell) in widths.iter_mut().zip(row) {
-                *width = (*width).max(cell.chars().count());
+                *width = (*width).max(cell.width());
             }
         }
         if let Some(limit) = width {
@@ -62,7 +63,10 @@ impl Table {
             for (cell, width) in row.iter().zip(&widths) {
                 let cell = fit(cell, *width);
                 line.push_str(&cell);
-                line.extend(std::iter::repeat_n(' ', width - cell.chars().count() + GAP));
+                line.extend(std::iter::repeat_n(
+                    ' ',
+                    width.saturating_sub(cell.width()) + GAP,
+                ));
             }
             text.push_str(line.trim_end());
             text.push('\n');
@@ -87,10 +91,11 @@ fn squeeze(widths: &mut [usize], limit: usize) {
 
 /// A cell of at most `width` characters.
 fn fit(cell: &str, width: usize) -> String {
-    if cell.chars().count() <= width {
+    if cell.width() <= width {
         return cell.to_owned();
     }
     let mut short: String = cell.chars().take(width.saturating_sub(1)).collect();
+    while short.width() >= width && short.pop().is_some() {}
     short.push('…');
     short
 }
@@ -194,6 +199,14 @@ pub(crate) fn or_dash<T: ToString>(value: Option<T>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn wide_characters_take_two_columns() {
+        let mut table = Table::new(&["A", "B"]);
+        table.row(["注文注文".into(), "x".into()]);
+        assert_eq!(table.render(None), "A         B\n注文注文  x\n");
+        assert_eq!(table.render(Some(9)), "A       B\n注文…   x\n");
+    }
 
     fn sample() -> Table {
         let mut table = Table::new(&["GROUP", "NODE", "ENDPOINTS"]);

@@ -3,6 +3,7 @@
 mod admin;
 mod divergences;
 mod endpoint;
+mod insight;
 pub(crate) mod operations;
 mod overload;
 mod replicas;

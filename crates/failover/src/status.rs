@@ -121,6 +121,28 @@ pub struct View {
 pub(crate) const NOT_IN_SYNC: &str = "it is not in sync with a primary";
 
 impl Status {
+    /// The database's role, for people.
+    #[must_use]
+    pub fn role_name(&self) -> &'static str {
+        match &self.role {
+            _ if self.serving.is_some() => "primary",
+            Some(Role::Following {
+                is_linked: true, ..
+            }) => "replica",
+            Some(Role::Following { .. }) => "syncing",
+            Some(Role::Parked) => "parked",
+            Some(_) => "unknown",
+            None => "down",
+        }
+    }
+
+    /// How far its offset is behind a primary's, once it has joined that tenure.
+    #[must_use]
+    pub fn lag_behind(&self, end: DataPosition) -> Option<u64> {
+        let at = self.position.filter(|it| it.token == end.token)?;
+        Some(end.offset.saturating_sub(at.offset))
+    }
+
     /// Whether its copy is a member, and knows its position.
     pub(crate) fn has_vote(&self, set: &ReplicaSet) -> bool {
         let member = set.member_on(&self.node);

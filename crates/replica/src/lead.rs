@@ -606,7 +606,12 @@ impl Replica {
     ) -> Result<LogIndex, Refusal> {
         let serving = self.serving_mut().expect("only a serving leader proposes");
         let envelope = Self::own_envelope(serving.stamp_at(now), command);
-        let envelope = self.wall.date(envelope);
+        let mut envelope = self.wall.date(envelope);
+        if matches!(envelope.command, Command::ExpireSessions { .. }) {
+            // The failover's id in traces, logs and the audit log.
+            let seed = self.config.incarnation ^ self.last_index().0;
+            envelope.trace = TraceId(fastrand::Rng::with_seed(seed).u128(1..));
+        }
         match self.consensus.propose(now, vec![envelope], orders) {
             Ok(index) => Ok(index),
             Err(error) => {

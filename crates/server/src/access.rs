@@ -49,6 +49,9 @@ pub const CALLS: &[(&str, Needs)] = &[
     ("/leader/", Role(Action::View)),
     ("/.well-known/jwks.json", Role(Action::View)),
     ("/record/", Role(Action::View)),
+    ("/api/", Role(Action::View)),
+    ("/quorate.v1.Quorate/GetHistory", Role(Action::View)),
+    ("/quorate.v1.Quorate/ReportLag", Role(Action::Contend)),
     ("/quorate.v1.Quorate/Node", Role(Action::Contend)),
     (
         "/quorate.v1.Quorate/CreateGroups",
@@ -204,7 +207,7 @@ static BY_PATH: LazyLock<HashMap<&str, Needs>> = LazyLock::new(|| CALLS.iter().c
 
 /// What a path needs; `None` if there is no such call.
 fn needs(path: &str) -> Option<Needs> {
-    let with_parameters = ["/leader/", "/record/"];
+    let with_parameters = ["/leader/", "/record/", "/api/"];
     let call = with_parameters.iter().find(|call| path.starts_with(**call));
     BY_PATH.get(call.unwrap_or(&path)).copied()
 }
@@ -507,7 +510,7 @@ mod tests {
             .filter_map(|line| line.trim().strip_prefix("rpc ")?.split_once('('))
             .map(|(name, _)| format!("/quorate.v1.Quorate/{name}"));
         let expected: BTreeSet<String> = etcd.chain(native).collect();
-        let others = ["/leader/", "/record/", "/.well-known/jwks.json"];
+        let others = ["/leader/", "/record/", "/api/", "/.well-known/jwks.json"];
         let is_of_protos = |path: &&str| {
             let is_call = path.matches('/').count() == 2 && !path.contains("Health");
             is_call && !others.contains(path)

@@ -28,6 +28,8 @@ pub(crate) mod deltas;
 pub(crate) mod divergences;
 mod explain;
 mod handlers;
+pub(crate) mod json;
+pub(crate) mod lag;
 mod members;
 mod node_stream;
 mod operations;
@@ -98,6 +100,8 @@ pub(crate) struct ApiState {
     pub(crate) drift: DriftBound,
     pub(crate) record: RecordView,
     pub(crate) denials: Denials,
+    pub(crate) history: Arc<crate::history::History>,
+    pub(crate) lags: lag::Lags,
     pub(crate) ttl_ms_min_safe: u64,
     /// Bounds of the backbone's timing.
     pub(crate) timing: TimingConfig,
@@ -222,6 +226,11 @@ impl ApiState {
         command: Command,
     ) -> Request {
         let wall = crate::clock::wall();
+        let trace = if trace.0 == 0 {
+            crate::traces::current_trace()
+        } else {
+            trace
+        };
         Request::Propose(Box::new(Proposal {
             principal,
             request,

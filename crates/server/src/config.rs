@@ -149,6 +149,8 @@ pub struct ServerConfig {
     pub shutdown_timeout: Duration,
     /// The log filter in the syntax of `tracing`. Used by the binary.
     pub log_filter: String,
+    /// Whether each line of the log is a JSON object.
+    pub log_json: bool,
 }
 
 /// What a joining server learns from the cluster.

@@ -3,6 +3,7 @@
 //! Accepts connections, enforces limits, and tells proxies who leads a group. The APIs themselves
 //! are in `api` and `etcd`.
 
+mod console;
 mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
@@ -53,6 +54,7 @@ use crate::etcd::{Etcd, Gate};
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
 use crate::tls::{Names, Port};
+use crate::traces::Traces;
 use crate::{access, probes, witness};
 
 /// Closes connections that neither finish their TLS handshake nor send a byte.
@@ -77,6 +79,7 @@ pub(crate) struct Routes {
     /// Serves the most frequent calls without the router.
     pub(crate) gate: Option<Gate>,
     pub(crate) admission: Arc<Admission>,
+    pub(crate) traces: Arc<Traces>,
 }
 
 /// Serves the calls of one connection.
@@ -112,8 +115,18 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         if matches!(kind, Kind::Vital | Kind::KeepAlive) {
             self.slot.protect();
         }
+        // Probes, polls and the console would drown the calls that people look for.
+        let is_api = !origin.is_json || request.uri().path().starts_with("/v3");
+        let traced = match kind {
+            Kind::Vital | Kind::KeepAlive | Kind::Stream => None,
+            _ => self.routes.traces.of_call(&request, is_api),
+        };
         let serving = Arc::clone(&self.meter).serve(kind, request, handler);
-        Box::pin(ORIGIN.scope(origin, serving).map(Ok))
+        let serving = ORIGIN.scope(origin, serving);
+        match traced {
+            Some(traced) => Box::pin(traced.run(serving).map(Ok)),
+            None => Box::pin(serving.map(Ok)),
+        }
     }
 }
 
@@ -298,6 +311,7 @@ where
 /// All routes of the client port.
 pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
     let (gate, admission) = (Gate::new(etcd), Arc::clone(&api.calls.admission));
+    let traces = Arc::clone(&api.calls.traces);
     let grpc = quorate_wire::routes(Arc::new(ServerApi {
         state: Arc::clone(&api),
     }))
@@ -311,13 +325,16 @@ pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
     let router = probes::routes(Arc::clone(&api), stop)
         .merge(leaders)
         .merge(record::routes(&api))
+        .merge(crate::api::json::routes(&api))
         .merge(grpc)
         .layer(from_fn_with_state(api, access::guard))
+        .merge(console::routes())
         .merge(crate::etcd::routes(etcd, gate.clone()))
         .fallback(async |request: Request<Body>| unknown_path(access::is_grpc(request.headers())));
     Routes {
         router,
         gate: Some(gate),
+        traces,
         admission,
     }
 }

@@ -6,7 +6,9 @@
 //!
 //! Begin with [`Server`], which wires everything, and the step thread, which drives the replica.
 
+pub mod audit_lines;
 pub mod config;
+pub mod history;
 
 mod access;
 mod admission;
@@ -29,6 +31,7 @@ mod slow_leader;
 mod stop;
 mod threads;
 mod tls;
+mod traces;
 mod upkeep;
 mod witness;
 

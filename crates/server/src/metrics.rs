@@ -38,6 +38,9 @@ pub(crate) struct Metrics {
     pub(crate) shards_under_replicated: Gauge,
     pub(crate) shards_stuck: Gauge,
     pub(crate) audit_damaged: Gauge,
+    pub(crate) trace_export_failing: Gauge,
+    pub(crate) failover_seconds: Histogram,
+    pub(crate) console_seconds: Histogram,
     pub(crate) calls_denied: Counter,
     pub(crate) divergences_open: Gauge,
     pub(crate) divergences_unsaved: Gauge,
@@ -244,6 +247,18 @@ impl Metrics {
             audit_damaged: gauge(
                 "quorate_audit_damaged",
                 "1 while this server's audit log is damaged or incomplete.",
+            ),
+            trace_export_failing: gauge(
+                "quorate_trace_export_failing",
+                "1 while spans do not reach the collector.",
+            ),
+            failover_seconds: seconds(
+                "quorate_failover_seconds",
+                "Time until the last group of a failover is led again, with the TTL of an expiry.",
+            ),
+            console_seconds: seconds(
+                "quorate_console_query_seconds",
+                "Time to compute one answer of /api/v1.",
             ),
             calls_denied: counter(
                 "quorate_calls_denied_total",

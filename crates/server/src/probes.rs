@@ -216,6 +216,9 @@ async fn metrics(State(web): State<Web>) -> Response {
     let (metrics, shards) = (&web.api.metrics, version.shard_health());
     metrics.shards_leaderless.set(shards.leaderless);
     metrics.shards_under_replicated.set(shards.under_replicated);
+    metrics
+        .trace_export_failing
+        .set(u8::from(web.api.calls.traces.is_failing()));
     metrics.shards_stuck.set(shards.stuck);
     let operations = crate::operation_watch::OperationHealth::of(&version.state);
     let overload = version.state.overload();

@@ -75,7 +75,7 @@ const LARGE_EVENTS: usize = 10_000;
 
 /// The changes from one version to the next that nodes or watchers of groups must hear of.
 pub(crate) struct Batch {
-    applied: Vec<AppliedEntry>,
+    pub(crate) applied: Vec<AppliedEntry>,
     events: usize,
     /// Users or roles changed, so every stream must check its caller again.
     changes_rights: bool,
@@ -280,7 +280,7 @@ impl Batch {
         })
     }
 
-    fn is_large(&self) -> bool {
+    pub(crate) fn is_large(&self) -> bool {
         self.events > LARGE_EVENTS
     }
 

@@ -20,6 +20,7 @@ use crate::config::{ConfigError, ServerConfig};
 use crate::contact::{self, Contact};
 use crate::data::boot::{self, BootError, Booted, SharedDataDir};
 use crate::etcd::{self, Etcd};
+use crate::history::{self, History};
 use crate::http::{self, ClientListener, Clients, Routes};
 use crate::membership::{self, Known, Roster};
 use crate::metrics::Metrics;
@@ -38,6 +39,7 @@ use crate::threads::step::{Reach, RoleView, StepThread};
 use crate::threads::watchdog::{self, Watched};
 use crate::threads::{apply, planner, record as recording, scrub, snapshot, writer};
 use crate::tls::{Ports, TlsError};
+use crate::traces::Traces;
 use crate::{clock, probes, upkeep};
 
 /// How long a call may wait for a leader, or for its answer.
@@ -266,6 +268,8 @@ fn start(
     let quota_bytes = config.key_space.quota_bytes;
     (metrics.kv_quota_bytes).set(quota_bytes.map_or(f64::INFINITY, |it| it as f64));
     let stop = Stop::new();
+    let traces = Arc::new(Traces::from_environment(&config.name));
+    let history = Arc::new(History::load(config));
     let inbox = Arc::new(Inbox::new());
     let memory = Arc::new(Memory::with_limit(memory::cgroup_limit()));
     let peers = Arc::new(Peers::new(Arc::clone(&memory)));
@@ -345,6 +349,7 @@ fn start(
     let probation = peer::Probation::new(others.filter(|_| is_empty).collect());
     let (membership_sender, membership) = watch::channel(Arc::new(known));
     let reach = Reach {
+        traces: Arc::clone(&traces),
         writer,
         snapshots: snapshot_jobs,
         apply,
@@ -421,10 +426,13 @@ fn start(
         calls: Calls {
             inbox: Arc::clone(&inbox),
             admission,
+            traces: Arc::clone(&traces),
             publisher: Arc::clone(&publisher),
             metrics: Arc::clone(&metrics),
         },
         contact: Contact::default(),
+        history: Arc::clone(&history),
+        lags: Default::default(),
         denials: notes::Denials::default(),
         publisher: Arc::clone(&publisher),
         node_hub,
@@ -457,6 +465,8 @@ fn start(
         metrics_address: None,
         refresh: Arc::new(Notify::new()),
         scrub: Some(scrub),
+        traces,
+        history,
         // The others send jobs to the snapshot thread, and it to the record's, so these end last.
         threads: vec![
             step_thread,
@@ -500,6 +510,7 @@ fn start(
     runtime.spawn(contact::follow_forever(Arc::clone(&api)));
     runtime.spawn(crate::admission::report::follow_forever(Arc::clone(&api)));
     runtime.spawn(crate::slow_leader::follow_forever(Arc::clone(&api)));
+    history::spawn_observers(&api);
     let etcd = Etcd::new(Arc::clone(&api), &config.key_space);
     runtime.spawn(etcd::trim_group_history_forever(etcd.clone()));
     runtime.spawn(etcd::compact_forever(
@@ -520,6 +531,7 @@ fn start(
             routes: Routes {
                 router: probes::routes(Arc::clone(&api), stop.clone()),
                 gate: None,
+                traces: Arc::clone(&api.calls.traces),
                 admission: Arc::clone(&api.calls.admission),
             },
             connections_max: http::limits::PROBE_CONNECTIONS_MAX,
@@ -568,6 +580,8 @@ pub struct RunningServer {
     probes: Option<Clients>,
     metrics_address: Option<SocketAddr>,
     refresh: Arc<Notify>,
+    traces: Arc<Traces>,
+    history: Arc<History>,
     scrub: Option<scrub::Wake>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -706,6 +720,12 @@ impl RunningServer {
         }
         if let Some(clients) = self.clients.take() {
             clients.finish(LAST_CALLS).await;
+            let (traces, history) = (Arc::clone(&self.traces), Arc::clone(&self.history));
+            let flushing = tokio::task::spawn_blocking(move || {
+                history.save();
+                traces.stop();
+            });
+            drop(tokio::time::timeout(LAST_WORDS, flushing).await);
         }
     }
 

@@ -6,6 +6,7 @@ mod divergence;
 mod error;
 mod extensible;
 mod group;
+mod insight;
 mod operation;
 mod operation_details;
 mod overload;
@@ -42,6 +43,7 @@ pub use call::{
 pub use divergence::{DivergenceList, ListDivergences, ReportTail, SteerDivergence};
 pub use error::{ApiError, ApiErrorKind};
 pub use group::{ContenderView, GroupState, GroupView, NodeSpec, NodeView};
+pub use insight::{GetHistory, HistoryDocument, ReplicaLag, ReportLag};
 pub use operation::{
     AgentView, ListOperations, OfferSteps, OperationList, OperationStarted, OperationStatus,
     OperationView, ReportStep, StartOperation, SteerOperation, StepOrders, StepStatus, StepView,
@@ -155,6 +157,18 @@ pub trait Api: Send + Sync + 'static {
     /// Returns this server's problems that need an operator.
     async fn list_warnings(&self, _caller: Caller) -> Result<Vec<Warning>, ApiError> {
         Ok(Vec::new())
+    }
+    /// What this server has seen of failovers, pauses and growth.
+    async fn get_history(
+        &self,
+        _caller: Caller,
+        _request: GetHistory,
+    ) -> Result<HistoryDocument, ApiError> {
+        Err(ApiError::invalid("this server keeps no history"))
+    }
+    /// Shows a database's replicas in this server's console.
+    async fn report_lag(&self, _caller: Caller, _request: ReportLag) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server has no console"))
     }
     /// Makes another server the leader of the backbone.
     async fn transfer_leader(

@@ -17,16 +17,16 @@ use crate::api::{
     ApiStream, BlockedList, CancelOperation, ChangeAccess, ChangeList, ChangeMembers, Contract,
     CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, DivergenceList, Done, EndStep,
     ExcludeNode, ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup,
-    GetOverload, GroupDetail, GroupPage, HostReplicas, HostShards, KeyHistory, LimitRate,
-    ListAccess, ListBlocked, ListChanges, ListDivergences, ListGroups, ListKeys, ListOperations,
-    ListShards, MESSAGE_BYTES_MAX, Membership, Moving, NODE_DOWN_BYTES_MAX, NodeDown, NodeList,
-    NodeUp, OfferAgent, OfferSteps, OperationDetails, OperationList, OperationStarted,
-    OverloadView, PageShards, PinMode, ProveRecord, ProveTenure, ReadRecord, Rebalance, RecordPage,
-    RecordProof, ReleaseName, ReportReplicas, ReportStep, ReportTail, RequestDone, RevokeSession,
-    RouteUpdate, ServerStatus, SessionDown, ShardList, ShardNews, ShardPage, SignedProof,
-    StartOperation, StartPacedOperation, SteerDivergence, SteerOperation, SteerShards, StepOrders,
-    TakeShards, TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups,
-    WatchItem, WatchRoutes,
+    GetHistory, GetOverload, GroupDetail, GroupPage, HistoryDocument, HostReplicas, HostShards,
+    KeyHistory, LimitRate, ListAccess, ListBlocked, ListChanges, ListDivergences, ListGroups,
+    ListKeys, ListOperations, ListShards, MESSAGE_BYTES_MAX, Membership, Moving,
+    NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails,
+    OperationList, OperationStarted, OverloadView, PageShards, PinMode, ProveRecord, ProveTenure,
+    ReadRecord, Rebalance, RecordPage, RecordProof, ReleaseName, ReportLag, ReportReplicas,
+    ReportStep, ReportTail, RequestDone, RevokeSession, RouteUpdate, ServerStatus, SessionDown,
+    ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
+    SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup,
+    TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem, WatchRoutes,
 };
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
@@ -502,6 +502,14 @@ impl ApiClient {
     unary! {
         /// The open divergences, and the latest closed ones.
         list_divergences(ListDivergences) -> DivergenceList
+    }
+    unary! {
+        /// What this server has seen of failovers, pauses and growth.
+        get_history(GetHistory) -> HistoryDocument
+    }
+    unary! {
+        /// Shows a database's replicas in this server's console.
+        report_lag(ReportLag) -> Done
     }
     unary! {
         /// Records a tail, or what has become of it.

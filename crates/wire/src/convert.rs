@@ -6,6 +6,7 @@ mod call;
 mod divergence;
 mod error;
 mod group;
+mod insight;
 mod operation;
 mod operation_details;
 mod overload;

@@ -482,6 +482,20 @@ impl Quorate for Service {
         unary!(self, request, list_divergences)
     }
 
+    async fn get_history(
+        &self,
+        request: Request<proto::GetHistoryRequest>,
+    ) -> Answer<proto::GetHistoryReply> {
+        unary!(self, request, get_history)
+    }
+
+    async fn report_lag(
+        &self,
+        request: Request<proto::ReportLagRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, report_lag)
+    }
+
     async fn report_tail(
         &self,
         request: Request<proto::ReportTailRequest>,

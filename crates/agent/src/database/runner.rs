@@ -187,6 +187,11 @@ impl Runner {
             to_drive,
             result,
         ));
+        tasks.spawn(super::lag::report_forever(
+            client.clone(),
+            shard.clone(),
+            published.subscribe(),
+        ));
         tasks.spawn(read_group(
             client.clone(),
             shard.clone(),

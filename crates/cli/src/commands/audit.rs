@@ -1,18 +1,16 @@
 //! `quorate audit`: the audit log of who led what, when and why.
 
 mod export;
-mod facts;
 mod keys;
 mod leaders;
 mod query;
-mod said;
 mod verify;
 mod witness;
 
 pub(super) use export::export_rescued;
 pub(super) use keys::{encode_history, fetch_history};
 pub(super) use query::about_group;
-pub(super) use said::Line;
+pub(super) use quorate_server::audit_lines::Line;
 
 use std::fmt;
 use std::path::PathBuf;
@@ -166,7 +164,7 @@ pub(super) fn now() -> WallTime {
 }
 
 /// Reads how long ago, or a date with a time.
-fn moment(text: &str) -> Result<WallTime, String> {
+pub(super) fn moment(text: &str) -> Result<WallTime, String> {
     if text.trim().parse::<u64>().is_ok_and(|it| it >= 19_700_101) {
         return Err("this may be a date, a Unix time or seconds ago: write a date with dashes, or add a unit".into());
     }

@@ -94,7 +94,7 @@ impl ContendArgs {
         // Checked before anything is done.
         self.margins.of(self.ttl)?;
         let node = self.node()?;
-        let _log = super::server::start_logging("quorate_client::unreachable=warn")?;
+        let _log = crate::logging::start("quorate_client::unreachable=warn", Default::default())?;
         let client = context.client()?;
         if self.create {
             let missing = groups

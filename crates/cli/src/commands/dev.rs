@@ -7,7 +7,7 @@ use quorate_server::{ConfigFile, Server};
 use serde::Serialize;
 
 use super::ports::free_ports;
-use super::server::{serve, start_logging};
+use super::server::serve;
 use crate::context::Context;
 use crate::output::{self, Format};
 use crate::signals::StopSignals;
@@ -35,7 +35,7 @@ const SERVERS: u16 = 3;
 
 impl DevArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let _log = start_logging(&self.log_filter)?;
+        let log = crate::logging::start(&self.log_filter, Default::default())?;
         // Deleted when this function returns.
         let temporary = if self.data_dir.is_none() {
             Some(
@@ -98,10 +98,13 @@ impl DevArgs {
                     directory.display()
                 ))?;
                 output::line(format!("export QUORATE_ENDPOINTS={}", endpoints.join(",")))?;
+                output::line(format!("console: {}/ui", endpoints[0]))?;
                 output::line("quorate status   # in another terminal; Ctrl-C here stops them")?;
             }
         }
         let code = serve(&servers, &mut signals).await;
+        // Each server would warn that the others are gone.
+        drop(log);
         for server in servers {
             server.shutdown().await;
         }

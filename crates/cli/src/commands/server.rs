@@ -1,6 +1,5 @@
 //! `quorate server`: runs one server. Flags override the environment, which overrides the file.
 
-use std::io::IsTerminal;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
@@ -10,10 +9,6 @@ use quorate_server::config::{SnapshotFile, TimingFile, TlsFile};
 use quorate_server::{ConfigFile, RunningServer, Server, ServerConfig, StopReason};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{SignalKind, signal};
-use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::field::MakeExt as _;
-use tracing_subscriber::fmt::format::{Writer, debug_fn};
 
 use crate::context::Context;
 use crate::exit::Failure;
@@ -21,9 +16,6 @@ use crate::signals::StopSignals;
 use crate::{input, output};
 
 mod join;
-
-/// How many lines of the log wait for a slow reader.
-const LOG_LINES_MAX: usize = 8_192;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ServerArgs {
@@ -145,6 +137,9 @@ pub(crate) struct ServerArgs {
     /// Log filter, such as `info` or `quorate_server=debug`.
     #[arg(long, value_name = "FILTER")]
     log_filter: Option<String>,
+    /// Write each line of the log as a JSON object.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+    log_json: Option<bool>,
 }
 
 impl ServerArgs {
@@ -156,7 +151,12 @@ impl ServerArgs {
             output::print(&toml::to_string(&ConfigFile::from(&config))?)?;
             return Ok(0);
         }
-        let log = start_logging(&config.log_filter)?;
+        let format = if config.log_json {
+            output::Format::Json
+        } else {
+            output::Format::Table
+        };
+        let log = crate::logging::start(&config.log_filter, format)?;
         // Read early: after a package upgrade, `/proc/self/exe` names a deleted file.
         let program = std::env::current_exe();
         let files = getrlimit(Resource::Nofile);
@@ -267,40 +267,9 @@ impl ServerArgs {
             feature_level_max: self.feature_level_max,
             shutdown_timeout_ms: self.shutdown_timeout_ms,
             log_filter: self.log_filter,
+            log_json: self.log_json,
         }
     }
-}
-
-/// A user's text in a field must not begin a line of its own.
-fn write_field(
-    to: &mut Writer<'_>,
-    field: &tracing::field::Field,
-    value: &dyn std::fmt::Debug,
-) -> std::fmt::Result {
-    to.write_str(&quorate_text::printable(&match field.name() {
-        "message" => format!("{value:?}"),
-        name => format!("{name}={value:?}"),
-    }))
-}
-
-/// Logs to standard error until the result is dropped. While its reader stalls or is gone, lines
-/// are dropped.
-pub(crate) fn start_logging(filter: &str) -> anyhow::Result<WorkerGuard> {
-    let filter: EnvFilter = filter.parse().map_err(|error| {
-        Failure::usage(format!("`log_filter` is `{filter}`: {error}"))
-            .with_hint("write a level (error, warn, info, debug) or module=level pairs")
-    })?;
-    let (writer, guard) = NonBlockingBuilder::default()
-        .buffered_lines_limit(LOG_LINES_MAX)
-        .finish(std::io::stderr());
-    tracing_subscriber::fmt()
-        .log_internal_errors(false)
-        .with_env_filter(filter)
-        .with_writer(writer)
-        .fmt_fields(debug_fn(write_field).delimited(" "))
-        .with_ansi(std::io::stderr().is_terminal())
-        .init();
-    Ok(guard)
 }
 
 /// Waits for a signal to stop, or until a server stops on its own. The caller shuts the servers

@@ -171,6 +171,16 @@ async fn ask_all(context: &Context, members_too: bool) -> anyhow::Result<Vec<Ask
     .into())
 }
 
+/// The endpoint of each member, whether it answers or not. Witnesses are left out.
+pub(super) async fn all_endpoints(context: &Context) -> anyhow::Result<Vec<String>> {
+    let is_witness = |of: &ServerStatus| of.members.iter().any(|it| it.id == of.id && it.witness);
+    let asked = ask_all(context, true).await?.into_iter();
+    Ok(asked
+        .filter(|it| !it.status.as_ref().is_some_and(is_witness))
+        .map(|it| it.endpoint)
+        .collect())
+}
+
 /// Refuses to mix the answers of two clusters.
 fn refuse_two_clusters(asked: &[Asked]) -> anyhow::Result<()> {
     let answers = || {

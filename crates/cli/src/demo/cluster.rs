@@ -130,6 +130,18 @@ impl Cluster {
         format!("http://127.0.0.1:{}", self.servers[place].client_port)
     }
 
+    pub(super) fn announce_console(&self) {
+        eprintln!("console: {}/ui", self.endpoint(ReplicaId(1)));
+    }
+
+    /// For `--keep`: waits for a signal.
+    pub(super) async fn keep_running(&self, signals: &mut crate::signals::StopSignals) {
+        println!("the servers and nodes keep running until Ctrl-C:");
+        println!("export QUORATE_ENDPOINTS={}", self.endpoints().join(","));
+        self.announce_console();
+        signals.next().await;
+    }
+
     pub(crate) fn endpoints(&self) -> Vec<String> {
         (1..=self.servers.len() as u64)
             .map(|id| self.endpoint(ReplicaId(id)))

@@ -60,7 +60,7 @@ struct Node {
 
 impl NodeProcessArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let _log = crate::commands::server::start_logging("warn")?;
+        let _log = crate::logging::start("warn", Default::default())?;
         let mut node = Node {
             led: BTreeMap::new(),
             recorder: Recorder::create(&self.record).context("open the record")?,

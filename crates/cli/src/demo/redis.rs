@@ -40,6 +40,9 @@ pub(crate) struct RedisArgs {
     /// Only show the shop that sells on both sides of a partition.
     #[arg(long, group = "merges")]
     shop: bool,
+    /// Afterwards, keep the shop running until Ctrl-C.
+    #[arg(long, conflicts_with_all = ["events", "faults", "switches", "json"])]
+    keep: bool,
     /// Instead, run this many partitions of the shop, with faults during the merges.
     #[arg(long, value_name = "N", group = "merges")]
     partitions: Option<u32>,
@@ -117,7 +120,12 @@ impl RedisArgs {
             outcome = self.play_all(&programs, directory.path()) => outcome,
             code = signals.next() => return Ok(code),
         };
-        outcome.map_err(|error| {
+        if let Ok(Some(lab)) = &outcome
+            && let Some(cluster) = lab.cluster().filter(|_| self.keep)
+        {
+            cluster.keep_running(&mut signals).await;
+        }
+        outcome.map(|_| 0).map_err(|error| {
             let hint = format!("the processes' logs are in {}", directory.keep().display());
             Failure::new(Code::Failed, format!("{error:#}"))
                 .with_hint(hint)
@@ -125,22 +133,23 @@ impl RedisArgs {
         })
     }
 
-    async fn play_all(&self, programs: &Programs, directory: &Path) -> anyhow::Result<u8> {
+    async fn play_all(&self, programs: &Programs, directory: &Path) -> anyhow::Result<Option<Lab>> {
         if !self.shop && self.partitions.or(self.tail).is_none() {
             self.report(&self.play(programs, directory).await?)?;
             if self.json || !self.events.is_empty() || self.faults.or(self.switches).is_some() {
-                return Ok(0);
+                return Ok(None);
             }
             output::line("")?;
         }
         let mut lab = Lab::start(programs, &directory.join("shop"), Manager::Quorate).await?;
+        lab.cluster().inspect(|it| it.announce_console());
         let report = match (self.partitions, self.tail) {
             (Some(count), _) => shop::soak(&mut lab, count).await?,
             (_, Some(writes)) => shop::measure(&mut lab, writes).await?,
             _ => shop::show(&mut lab).await?,
         };
         output::lines(report.lines())?;
-        Ok(0)
+        Ok(Some(lab))
     }
 
     async fn play(&self, programs: &Programs, directory: &Path) -> anyhow::Result<Vec<Run>> {

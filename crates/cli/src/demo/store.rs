@@ -69,6 +69,9 @@ pub(super) struct StoreArgs {
     /// Instead, sell on both sides of a partition in the asynchronous mode, and merge the writes.
     #[arg(long, conflicts_with = "soak")]
     shop: bool,
+    /// Afterwards, keep everything running until Ctrl-C.
+    #[arg(long)]
+    keep: bool,
 }
 
 impl StoreArgs {
@@ -84,7 +87,12 @@ impl StoreArgs {
             played = self.play(directory.path()) => played,
             code = signals.next() => return Ok(code),
         };
-        if let Err(error) = played {
+        if let Ok(stage) = &played
+            && self.keep
+        {
+            stage.cluster.keep_running(&mut signals).await;
+        }
+        if let Err(error) = played.map(drop) {
             let kept = directory.keep();
             let hint = format!("all logs are in {}", kept.display());
             return Err(Failure::new(Code::Failed, format!("{error:#}"))
@@ -94,7 +102,7 @@ impl StoreArgs {
         Ok(0)
     }
 
-    async fn play(&self, directory: &Path) -> anyhow::Result<()> {
+    async fn play(&self, directory: &Path) -> anyhow::Result<Stage> {
         if self.shop {
             return shop::play(directory).await;
         }
@@ -123,13 +131,19 @@ impl StoreArgs {
             logs >= 3 * shards,
             "{shards} shards have only {logs} logs on disk"
         );
-        drop(stage);
+        // The nodes' journals are complete only while they do not run.
+        let nodes = Vec::from_iter(stage.nodes.keys().cloned());
+        nodes.iter().try_for_each(|it| stage.kill(it))?;
         let tenures = check::check_leaders(directory)?;
         println!(
             "no acknowledged write of {writes} is lost, and no two nodes led a shard at once \
              ({tenures} tenures); {shards} shards have {logs} logs"
         );
-        Ok(())
+        nodes
+            .iter()
+            .filter(|_| self.keep)
+            .try_for_each(|it| stage.restart(it))?;
+        Ok(stage)
     }
 }
 

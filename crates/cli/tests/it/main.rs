@@ -6,6 +6,7 @@
 )]
 
 mod access;
+mod advise;
 mod agent;
 mod audit;
 mod audit_damage;
@@ -55,3 +56,4 @@ mod snapshots;
 mod teams;
 mod text;
 mod tls;
+mod traces;

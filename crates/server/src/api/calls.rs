@@ -24,6 +24,7 @@ pub(crate) struct Calls {
     pub(crate) admission: Arc<Admission>,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) traces: Arc<crate::traces::Traces>,
 }
 
 /// Whether a command may release a lock. Refusing that would block other users.
@@ -53,6 +54,7 @@ impl Calls {
     /// Submits a call once it is admitted, and waits for its answer. If the server stops meanwhile,
     /// the outcome is unknown.
     pub(crate) async fn call(&self, request: Request) -> Response {
+        let mut traced = self.traces.of_request();
         let seat = match &request {
             Request::Propose(proposal) => match self.admit(proposal).await {
                 Ok(seat) => seat,
@@ -60,6 +62,9 @@ impl Calls {
             },
             _ => None,
         };
+        if let Some(traced) = &mut traced {
+            traced.note_admitted();
+        }
         let (sender, receiver) = oneshot::channel();
         // The seat goes with the answer: a command stays in the log although its caller has left.
         let is_bulk = seat
@@ -73,9 +78,13 @@ impl Calls {
             drop(sender.send((response, seat)));
         };
         self.submit(request, Box::new(|response| responder(response, seat)));
-        receiver
+        let response = receiver
             .await
-            .map_or(Response::Unknown, |(response, _)| response)
+            .map_or(Response::Unknown, |(response, _)| response);
+        if let Some(traced) = traced {
+            traced.finish(&response, &self.publisher);
+        }
+        response
     }
 
     /// A command that timed out may still be in the log. If its seat were free, each retry would

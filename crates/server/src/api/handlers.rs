@@ -242,16 +242,28 @@ impl Api for ServerApi {
 
     async fn list_warnings(&self, _caller: Caller) -> Result<Vec<api::Warning>, ApiError> {
         let status = self.state.replica_status().await?;
-        let overload = self.state.calls.admission.overload();
-        let mut all = warnings::of(&status, &self.state.publisher.version(), overload);
-        all.extend(
-            self.state
-                .record
-                .is_damaged
-                .borrow()
-                .then(warnings::of_audit_damage),
-        );
-        Ok(all)
+        Ok(warnings::of(
+            &self.state,
+            &status,
+            &self.state.publisher.version(),
+        ))
+    }
+
+    async fn get_history(
+        &self,
+        caller: Caller,
+        request: api::GetHistory,
+    ) -> Result<api::HistoryDocument, ApiError> {
+        let report = self
+            .state
+            .history_report(&caller.principal, request.since_ms)?;
+        Ok(api::HistoryDocument::new(
+            serde_json::to_string(&report).expect("it has a JSON form"),
+        ))
+    }
+
+    async fn report_lag(&self, caller: Caller, request: api::ReportLag) -> Result<Done, ApiError> {
+        self.state.report_lag(&caller, request)
     }
 
     async fn transfer_leader(

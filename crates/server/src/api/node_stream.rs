@@ -115,6 +115,9 @@ async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &D
         Ok(Some((session, contract))) => {
             let mut stream = NodeStream::new(api, &caller, down, session, contract);
             let Err(End) = stream.serve(up).await;
+            if api.publisher.version().state.session(session.id).is_none() {
+                api.history.note_connected_at_end(session.id);
+            }
             End
         }
         Ok(None) => {
@@ -287,6 +290,8 @@ struct NodeStream<'a> {
     answers: mpsc::UnboundedSender<Answer>,
     answered: mpsc::UnboundedReceiver<Answer>,
     keep_alives: usize,
+    /// When a keep-alive was last confirmed.
+    kept_at: Option<std::time::Instant>,
     requests: usize,
 }
 
@@ -311,6 +316,7 @@ impl<'a> NodeStream<'a> {
             answers,
             answered,
             keep_alives: 0,
+            kept_at: None,
             requests: 0,
         }
     }
@@ -536,7 +542,10 @@ impl<'a> NodeStream<'a> {
         };
         let request = self.api.proposal(
             self.caller.principal.clone(),
-            self.caller.trace,
+            self.api
+                .history
+                .trace_of(&command)
+                .unwrap_or(self.caller.trace),
             key,
             self.contract,
             command,
@@ -556,6 +565,11 @@ impl<'a> NodeStream<'a> {
         let message = match answer {
             Answer::KeepAlive(response) => {
                 self.keep_alives -= 1;
+                if let Response::KeptAlive { ttl_ms, .. } = response
+                    && let Some(before) = self.kept_at.replace(std::time::Instant::now())
+                {
+                    self.api.history.note_keep_alive(ttl_ms, before.elapsed());
+                }
                 match response {
                     Response::KeptAlive {
                         seq,

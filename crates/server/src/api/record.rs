@@ -70,14 +70,14 @@ fn behind(message: impl Into<String>) -> ApiError {
 }
 
 impl ApiState {
-    async fn record_reader(&self, state: &State) -> Result<RecordReader, ApiError> {
+    pub(super) async fn record_reader(&self, state: &State) -> Result<RecordReader, ApiError> {
         let reader = tokio::time::timeout(REACH_TIMEOUT, self.record.reader(state)).await;
         reader.ok().flatten().ok_or_else(|| {
             behind("this server has not written all of the audit log yet: its disk is slow")
         })
     }
 
-    fn damaged(&self, what: &str) -> ApiError {
+    pub(super) fn damaged(&self, what: &str) -> ApiError {
         self.record.alarm.notify_one();
         behind(format!(
             "the audit log of server {} is damaged or incomplete, until another server can repair it: {what}",

@@ -17,7 +17,7 @@ use crate::access::{allow, may_view};
 /// How long the answer to an order waits for its placement.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(1);
 
-fn view(state: &State, name: &GroupName, shard: &Shard) -> ShardView {
+pub(super) fn view(state: &State, name: &GroupName, shard: &Shard) -> ShardView {
     let replica = |replica| ReplicaView {
         status: state.replica_status(name, replica),
         node: replica.node.clone(),
@@ -31,12 +31,12 @@ fn view(state: &State, name: &GroupName, shard: &Shard) -> ShardView {
     }
 }
 
-fn may_view_set(state: &State, caller: &Caller, set: &GroupName) -> bool {
+pub(super) fn may_view_set(state: &State, caller: &Caller, set: &GroupName) -> bool {
     may_view(state, &caller.principal, &format!("{set}/"))
 }
 
 /// The sets that the caller may see and their nodes, counted in one walk over all shards.
-fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Vec<ShardHostView>) {
+pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Vec<ShardHostView>) {
     let is_visible = |set: &GroupName| may_view_set(state, caller, set);
     let sets = state
         .shard_sets()

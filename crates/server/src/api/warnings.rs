@@ -9,23 +9,43 @@ use quorate_wire::api::Warning;
 use crate::operation_watch::OperationHealth;
 use crate::publish::Version;
 
-pub(super) fn of(status: &Status, version: &Version, overload: Option<String>) -> Vec<Warning> {
-    let mut warnings = Vec::from_iter(status.planner_fault.map(of_planner));
-    warnings
-        .extend(overload.map(|why| Warning::new("overloaded", format!("it is overloaded: {why}"))));
+/// The problems of this server.
+pub(super) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> {
+    let no_traces = "it cannot export traces; its log says why";
+    let warnings = [
+        status.planner_fault.map(of_planner),
+        api.calls
+            .admission
+            .overload()
+            .map(|why| Warning::new("overloaded", format!("it is overloaded: {why}"))),
+        api.record.is_damaged.borrow().then(of_audit_damage),
+        api.calls
+            .traces
+            .is_failing()
+            .then(|| Warning::new("trace_export_fails", no_traces.to_owned())),
+    ];
+    warnings.into_iter().flatten().collect()
+}
+
+pub(super) fn of_alarms(version: &Version) -> impl Iterator<Item = Warning> {
+    version.state.alarms().map(|(kind, member)| {
+        let name = crate::etcd::alarm_name(kind);
+        let way_out = "see docs/guides/key-space.md";
+        Warning::new(
+            "alarm",
+            format!(
+                "member {} has raised {name}, so puts are refused; {way_out}",
+                member.0
+            ),
+        )
+    })
+}
+
+pub(super) fn of(api: &super::ApiState, status: &Status, version: &Version) -> Vec<Warning> {
+    let mut warnings = of_server(api, status);
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
-        warnings.extend(version.state.alarms().map(|(kind, member)| {
-            let name = crate::etcd::alarm_name(kind);
-            let way_out = "see docs/guides/key-space.md";
-            Warning::new(
-                "alarm",
-                format!(
-                    "member {} has raised {name}, so puts are refused; {way_out}",
-                    member.0
-                ),
-            )
-        }));
+        warnings.extend(of_alarms(version));
         warnings.extend(of_mode(version.state.overload()));
         warnings.extend(of_shards(version.shard_health()));
         warnings.extend(of_divergences(super::divergences::count(&version.state)));
@@ -88,7 +108,7 @@ fn of_divergences((open, unsaved): (u32, u32)) -> impl Iterator<Item = Warning> 
     })
 }
 
-fn of_operations(health: OperationHealth) -> impl Iterator<Item = Warning> {
+pub(super) fn of_operations(health: OperationHealth) -> impl Iterator<Item = Warning> {
     let warnings = [
         of_count(
             "operations_paused",
@@ -134,7 +154,7 @@ fn of_planner(fault: PlannerFault) -> Warning {
     )
 }
 
-pub(super) fn of_audit_damage() -> Warning {
+fn of_audit_damage() -> Warning {
     let message = "its audit log is damaged or incomplete, and no other server has repaired it; see docs/guides/audit.md#damage";
     Warning::new("audit_damaged", message.to_owned())
 }

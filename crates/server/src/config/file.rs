@@ -74,6 +74,8 @@ pub struct ConfigFile {
     pub shutdown_timeout_ms: Option<u64>,
     /// The log filter in the syntax of `tracing`. Default: `info`.
     pub log_filter: Option<String>,
+    /// Whether each line of the log is a JSON object.
+    pub log_json: Option<bool>,
 }
 
 /// TLS files of one port.
@@ -195,6 +197,7 @@ impl ConfigFile {
             bcrypt_cost: over.bcrypt_cost.or(self.bcrypt_cost),
             feature_level_max: over.feature_level_max.or(self.feature_level_max),
             shutdown_timeout_ms: over.shutdown_timeout_ms.or(self.shutdown_timeout_ms),
+            log_json: over.log_json.or(self.log_json),
             log_filter: over.log_filter.or(self.log_filter),
         }
     }
@@ -274,6 +277,7 @@ impl ConfigFile {
                 .feature_level_max
                 .map_or(FEATURE_LEVEL_MAX, FeatureLevel),
             shutdown_timeout: ms(self.shutdown_timeout_ms, 5_000),
+            log_json: self.log_json.unwrap_or(false),
             log_filter: self.log_filter.unwrap_or_else(|| "info".to_owned()),
         };
         config.check()?;

@@ -88,6 +88,7 @@ impl From<&ServerConfig> for ConfigFile {
             bcrypt_cost: Some(config.key_space.bcrypt_cost),
             feature_level_max: Some(config.feature_level_max.0),
             shutdown_timeout_ms: ms(config.shutdown_timeout),
+            log_json: Some(config.log_json),
             log_filter: Some(config.log_filter.clone()),
         }
     }

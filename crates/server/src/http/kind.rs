@@ -55,7 +55,12 @@ impl Kind {
                 Self::Waiter
             }
             ("/v3electionpb.Election", "Leader") => Self::Read,
-            _ if path.starts_with("/leader/") || path.starts_with("/record/") => Self::Read,
+            _ if ["/leader/", "/record/", "/api/"]
+                .iter()
+                .any(|it| path.starts_with(it)) =>
+            {
+                Self::Read
+            }
             _ => Self::Other,
         }
     }

@@ -152,7 +152,7 @@ impl Path {
     }
 
     /// Waits until the vital lane is connected, and returns the number of its connection.
-    pub(super) async fn up(&self) -> u64 {
+    pub(crate) async fn up(&self) -> u64 {
         let mut state = self.state.subscribe();
         let up = state.wait_for(|state| state.is_up).await;
         up.expect("self holds the sender").renewals

@@ -276,6 +276,7 @@ impl StepThread {
     }
 
     fn step(&mut self, input: Input, out: &mut Vec<Output>) -> ControlFlow<()> {
+        let traced = self.hands.reach.traces.progress.begin();
         let step = AssertUnwindSafe(|| self.replica.step(clock::now(), input, out));
         if let Err(panic) = catch_unwind(step) {
             let Some(entry) = self.replica.interrupted_entry() else {
@@ -284,6 +285,9 @@ impl StepThread {
             let reason = StopReason::ApplyPanicked(EntryLabel::of(&entry));
             self.hands.reach.stop.leave(reason);
             return ControlFlow::Break(());
+        }
+        if let Some(began) = traced {
+            self.hands.reach.traces.progress.note(began, &self.replica);
         }
         self.carry_out(out)
     }
@@ -309,6 +313,7 @@ pub(crate) struct Reach {
     pub(crate) data_dir: SharedDataDir,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) watched: Arc<Watched>,
+    pub(crate) traces: Arc<crate::traces::Traces>,
     pub(crate) stop: Stop,
 }
 

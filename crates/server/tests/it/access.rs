@@ -153,6 +153,7 @@ async fn every_call_asks_for_the_role_in_its_row() {
         for (path, needs) in CALLS {
             let asked = path
                 .replace("/leader/", "/leader/orders/1")
+                .replace("/api/", "/api/v1/overview")
                 .replace("/record/", "/record/checkpoint");
             let told = call(&user.channel, token, &asked).await;
             let expected = expected(*needs, caller);

@@ -107,6 +107,7 @@ impl Cluster {
                 feature_level_max: quorate_coord::FEATURE_LEVEL_MAX,
                 shutdown_timeout: Duration::from_secs(5),
                 log_filter: String::new(),
+                log_json: false,
             };
             change(&mut config);
             cluster

@@ -8,12 +8,11 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use quorate_client::Client;
 use quorate_client::api::ProvenRecord;
 use quorate_record::{Frontier, Hash, Item, KeyHistory, frontier_before, hash_of};
-use quorate_server::RescuedLog;
+use quorate_server::{RescuedLog, audit_lines};
 use serde::{Deserialize, Serialize};
 
 use super::keys::{encode_history, fetch_history, parse_checkpoint};
 use super::query::{read_range, summary};
-use super::said;
 use super::verify::check_root;
 use crate::commands::snapshot::Aside;
 use crate::context::Context;
@@ -48,7 +47,7 @@ impl ItemLine {
         Ok(Self {
             item: BASE64.encode(item),
             number,
-            said: said::texts(number, &Item::decode(item)?)?,
+            said: audit_lines::texts(number, &Item::decode(item)?)?,
         })
     }
 }

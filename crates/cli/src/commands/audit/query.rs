@@ -8,7 +8,7 @@ use quorate_record::{Item, Subject};
 use quorate_text::Message;
 use quorate_types::{GroupName, WallTime};
 
-use super::{Line, When, leaders, said};
+use super::{Line, When, leaders};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::output::{self, Format};
@@ -61,7 +61,7 @@ pub(super) async fn read_lines(
     mut each: impl FnMut(Line) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     read_range(client, range, about, |number, item| {
-        let lines = said::lines(number, &Item::decode(item)?)?.into_iter();
+        let lines = quorate_server::audit_lines::lines(number, &Item::decode(item)?)?.into_iter();
         lines
             .filter(|line| about.is_none_or(|it| line.is_about(it)))
             .try_for_each(&mut each)

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use quorate_agent::database::{PAUSED_LABEL, setting};
 use quorate_client::api::AgentDetail;
 use quorate_client::{DataPosition, NodeName, ReplicaStatus};
-use quorate_failover::{Role, Status};
+use quorate_failover::Status;
 use serde::Serialize;
 
 use super::ports::PortArgs;
@@ -44,27 +44,14 @@ struct Report {
 
 fn row(node: NodeName, answer: Result<Status, String>, end: Option<DataPosition>) -> Row {
     let status = answer.as_ref().ok();
-    let role = match status.map(|it| (&it.role, &it.serving)) {
-        Some((_, Some(_))) => "primary",
-        Some((
-            Some(Role::Following {
-                is_linked: true, ..
-            }),
-            _,
-        )) => "replica",
-        Some((Some(Role::Following { .. }), _)) => "syncing",
-        Some((Some(Role::Parked), _)) => "parked",
-        Some((None, _)) => "down",
-        Some((Some(_), _)) | None => "unknown",
-    };
+    let role = status.map_or("unknown", Status::role_name);
     let position = status.and_then(|it| it.position);
-    let both = position.zip(end).filter(|(at, end)| at.token == end.token);
     Row {
         node,
         address: status.and_then(|it| it.address.clone()),
         role,
         position,
-        lag_bytes: both.map(|(at, end)| end.offset.saturating_sub(at.offset)),
+        lag_bytes: status.and_then(|it| it.lag_behind(end?)),
         has_fence: status.map(|it| it.has_fence),
         problem: answer.map_or_else(Some, |it| it.problem),
     }

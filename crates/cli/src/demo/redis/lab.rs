@@ -85,6 +85,10 @@ pub(super) struct Lab {
 }
 
 impl Lab {
+    pub(super) fn cluster(&self) -> Option<&Cluster> {
+        self.backbone.as_ref().map(|it| &it.0)
+    }
+
     pub(super) async fn start(
         programs: &Programs,
         directory: &Path,

@@ -48,7 +48,7 @@ async fn sell_apart(stage: &mut Stage, store: &mut Store) -> anyhow::Result<()> 
     stage.restart(old.as_str())
 }
 
-pub(super) async fn play(directory: &Path) -> anyhow::Result<()> {
+pub(super) async fn play(directory: &Path) -> anyhow::Result<Stage> {
     std::fs::write(directory.join(RULES_FILE), RULES)?;
     let mut stage = Stage::start(directory, 1, STEP).await?;
     for (name, zone) in NODES {
@@ -95,5 +95,5 @@ pub(super) async fn play(directory: &Path) -> anyhow::Result<()> {
             println!("  {}: {}", words.join(" "), verdict.reason);
         }
     }
-    Ok(())
+    Ok(stage)
 }

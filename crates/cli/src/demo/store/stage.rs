@@ -53,6 +53,7 @@ impl Stage {
         away_max: Duration,
     ) -> anyhow::Result<Self> {
         let cluster = Cluster::start(directory)?;
+        cluster.announce_console();
         let client = Client::connect(cluster.endpoints(), ClientOptions::default()).await?;
         let spec = quorate_store::spec(u64::try_from(away_max.as_millis())?);
         let until = Instant::now() + STEP;

@@ -5,25 +5,30 @@ use quorate_text::Message;
 use quorate_types::{Cause, FencingToken, GroupName, NodeName, ReplicaId, TenureNumber, Term};
 use serde::Serialize;
 
+/// The fields of a line that depend on its kind.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct Facts {
-    pub(super) kind: &'static str,
+pub struct Facts {
+    /// Such as `tenure_began`.
+    pub kind: &'static str,
+    /// A tenure's group.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) group: Option<GroupName>,
+    pub group: Option<GroupName>,
     #[serde(skip_serializing_if = "Option::is_none")]
     node: Option<NodeName>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tenure: Option<TenureNumber>,
+    /// The token of a tenure that begins.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) token: Option<FencingToken>,
+    pub token: Option<FencingToken>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cause: Option<Cause>,
     #[serde(skip_serializing_if = "Option::is_none")]
     server: Option<ReplicaId>,
     #[serde(skip_serializing_if = "Option::is_none")]
     term: Option<Term>,
+    /// What was ordered, from feature level 3 on.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) change: Option<Message>,
+    pub change: Option<Message>,
     #[serde(skip_serializing_if = "Option::is_none")]
     approvals: Option<Approvals>,
 }

@@ -1,4 +1,6 @@
-//! Items of the record in words, a line for each change.
+//! Items of the audit log in words, a line for each change: for `quorate audit` and the console.
+
+mod facts;
 
 use quorate_record::{Approvals, Change, Item, ItemError, Move, Moved, Subject};
 use quorate_text::Text;
@@ -6,16 +8,15 @@ use quorate_types::{Cause, Principal};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use super::facts::Facts;
-use crate::commands::approvals;
+pub use self::facts::Facts;
 
 /// One change.
 #[derive(Debug, Serialize)]
-pub(crate) struct Line {
+pub struct Line {
     /// The number of its item.
-    pub(super) number: u64,
+    pub number: u64,
     /// When, in Unix milliseconds.
-    pub(super) at_ms: u64,
+    pub at_ms: u64,
     /// Who ordered it.
     by: String,
     what: String,
@@ -23,9 +24,10 @@ pub(crate) struct Line {
     #[serde(serialize_with = "subjects")]
     on: Vec<Subject>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    trace: Option<String>,
+    pub(crate) trace: Option<String>,
+    /// The change as data.
     #[serde(flatten)]
-    pub(super) facts: Facts,
+    pub facts: Facts,
 }
 
 /// Each as an object such as `{"group": "orders/1"}`.
@@ -102,7 +104,7 @@ fn allowed(approvals: &Approvals) -> String {
 }
 
 /// The changes of an item.
-pub(super) fn lines(number: u64, item: &Item) -> Result<Vec<Line>, ItemError> {
+pub fn lines(number: u64, item: &Item) -> Result<Vec<Line>, ItemError> {
     lines_with(number, item, Text::render)
 }
 
@@ -186,25 +188,29 @@ fn lines_with(number: u64, item: &Item, show: fn(&Text) -> String) -> Result<Vec
 
 /// The changes of an item for an exported file. Verifiers of every release compare these with the
 /// item, so messages keep their stored form.
-pub(super) fn texts(number: u64, item: &Item) -> Result<Vec<String>, ItemError> {
+pub fn texts(number: u64, item: &Item) -> Result<Vec<String>, ItemError> {
     let lines = lines_with(number, item, |text| text.as_stored().to_owned())?;
     Ok(lines.iter().map(Line::text).collect())
 }
 
 impl Line {
-    pub(crate) fn text(&self) -> String {
+    /// Its time, its change, and who ordered that.
+    #[must_use]
+    pub fn text(&self) -> String {
         let by = match self.by.as_str() {
             "quorate" => String::new(),
             by => format!("  (by {by})"),
         };
         let at = match self.at_ms {
             0 => "at an unknown time".to_owned(),
-            at_ms => approvals::at(at_ms),
+            at_ms => quorate_times::format_timestamp(at_ms).unwrap_or_else(|| "-".to_owned()),
         };
         format!("{at}  {}{by}", self.what)
     }
 
-    pub(super) fn is_about(&self, about: &Subject) -> bool {
+    /// Whether it concerns a subject, or that user ordered it.
+    #[must_use]
+    pub fn is_about(&self, about: &Subject) -> bool {
         let is_by = matches!(about, Subject::User(user) if *user == self.by);
         is_by || self.on.contains(about)
     }

@@ -1,0 +1,178 @@
+//! `quorate advise`: what failovers have cost, and what to change (docs/guides/advice.md).
+
+mod growth;
+mod nodes;
+mod servers;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_server::history::{Failovers, Report};
+use quorate_types::{Cause, WallTime};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::context::Context;
+use crate::output::{self, Format, Table};
+
+/// Fewer events of a kind may be chance.
+const EVENTS_MIN: usize = 3;
+/// With a shorter history, the absence of advice says little.
+const OBSERVED_S_MIN: u64 = 3_600;
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct AdviseArgs {
+    /// Use only the history from then on: `1d` ago, or a time in UTC such as `2026-12-01T10:00`.
+    #[arg(long, value_name = "TIME", default_value = "7d", value_parser = super::audit::moment)]
+    since: WallTime,
+}
+
+#[derive(Debug, Serialize)]
+struct Advice {
+    code: &'static str,
+    problem: String,
+    evidence: String,
+    effect: String,
+    command: String,
+}
+
+#[derive(Serialize)]
+struct Findings {
+    observed_s: u64,
+    has_enough_data: bool,
+    /// Why servers' histories are missing.
+    missing: Vec<String>,
+    failovers: BTreeMap<Cause, Failovers>,
+    advice: Vec<Advice>,
+}
+
+fn time(ms: u64) -> String {
+    let ms = ms as f64;
+    let units = [(86_400e3, "days"), (3_600e3, "hours"), (60e3, "minutes")];
+    match units.iter().find(|(size, _)| ms >= 2.0 * size) {
+        Some((size, unit)) => format!("{:.0} {unit}", ms / size),
+        None if ms >= 1e3 => format!("{} s", (ms / 100.0).round() / 10.0),
+        None => format!("{ms} ms"),
+    }
+}
+
+/// The least value that covers nine in ten, so that one outlier does not decide a setting.
+fn covering(mut values: Vec<u64>) -> Option<u64> {
+    values.sort_unstable();
+    (values.len() >= EVENTS_MIN).then(|| values[(values.len() * 9).div_ceil(10) - 1])
+}
+
+fn observed_s(report: &Report) -> u64 {
+    report.events.hours.iter().map(|it| it.observed_s).sum()
+}
+
+/// All servers count the same failovers, so each hour is taken from the one that missed fewest.
+fn failovers(reports: &[Report]) -> BTreeMap<Cause, Failovers> {
+    let mut hours: Vec<_> = reports.iter().flat_map(|it| &it.events.hours).collect();
+    hours.sort_by_key(|it| it.failovers.values().map(|it| it.count).sum::<u64>());
+    let best: BTreeMap<_, _> = hours.into_iter().map(|it| (it.at_ms, it)).collect();
+    let mut sums = BTreeMap::<Cause, Failovers>::new();
+    for (cause, counted) in best.values().flat_map(|it| &it.failovers) {
+        sums.entry(*cause).or_default().add(*counted);
+    }
+    sums
+}
+
+impl AdviseArgs {
+    /// The servers' histories, and why others are missing.
+    async fn gather(&self, context: &Context) -> anyhow::Result<(Vec<Report>, Vec<String>)> {
+        let endpoints = super::status::all_endpoints(context).await?;
+        let ask = async |endpoint: &String| {
+            let document = context
+                .client_of(std::slice::from_ref(endpoint))?
+                .history(self.since.0)
+                .await?;
+            anyhow::Ok(serde_json::from_str::<Report>(&document.json)?)
+        };
+        let (mut reports, mut errors) = (Vec::new(), Vec::new());
+        for (answer, endpoint) in join_all(endpoints.iter().map(ask))
+            .await
+            .into_iter()
+            .zip(&endpoints)
+        {
+            match answer {
+                Ok(report) => reports.push(report),
+                Err(error) => errors.push(error.context(endpoint.clone())),
+            }
+        }
+        if reports.is_empty()
+            && let Some(error) = errors.pop()
+        {
+            return Err(error);
+        }
+        Ok((reports, errors.iter().map(|it| format!("{it:#}")).collect()))
+    }
+
+    pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        let (reports, missing) = self.gather(context).await?;
+        let current = context.client()?.list_nodes().await?.nodes;
+        let mut advice = nodes::advise(&reports, &current, missing.is_empty());
+        advice.extend(servers::advise(&reports));
+        advice.extend(growth::advise(&reports));
+        let asked = std::time::UNIX_EPOCH + Duration::from_millis(self.since.0);
+        let observed_s = reports
+            .iter()
+            .map(observed_s)
+            .max()
+            .unwrap_or(0)
+            .min(asked.elapsed().unwrap_or_default().as_secs());
+        let findings = Findings {
+            observed_s,
+            has_enough_data: observed_s >= OBSERVED_S_MIN,
+            missing,
+            failovers: failovers(&reports),
+            advice,
+        };
+        match context.format() {
+            Format::Json => output::json(&findings)?,
+            Format::Table => print(&findings)?,
+        }
+        Ok(0)
+    }
+}
+
+fn print(findings: &Findings) -> anyhow::Result<()> {
+    let observed = time(findings.observed_s * 1_000);
+    let mut table = Table::new(&["CAUSE", "FAILOVERS", "LEADERLESS", "MEAN", "LONGEST"]);
+    for (cause, it) in &findings.failovers {
+        let cause = json!(cause).as_str().unwrap_or_default().to_owned();
+        table.row([
+            cause,
+            it.count.to_string(),
+            time(it.leaderless_ms),
+            time(it.leaderless_ms / it.count.max(1)),
+            time(it.leaderless_ms_max),
+        ]);
+    }
+    if findings.failovers.is_empty() {
+        output::line(format!("no failover in {observed} of history"))?;
+    } else {
+        output::line(format!("failovers of groups in {observed} of history:"))?;
+        output::table(&table)?;
+    }
+    for (number, it) in (1..).zip(&findings.advice) {
+        output::paragraph(format!("{number}. {}", it.problem))?;
+        let parts = [
+            ("evidence:", &it.evidence),
+            ("effect:", &it.effect),
+            ("command:", &it.command),
+        ];
+        output::lines(parts.map(|(name, text)| format!("   {name:10}{text}")))?;
+    }
+    for why in &findings.missing {
+        output::note(format!("note: advice may be incomplete without {why}"));
+    }
+    match (findings.has_enough_data, findings.advice.is_empty()) {
+        (true, true) => output::paragraph("nothing to change"),
+        (true, false) => Ok(()),
+        (false, _) => output::paragraph(
+            "too little data to rule out further problems: that takes an hour of usual load",
+        ),
+    }
+}

@@ -1,0 +1,151 @@
+//! When the key space's quota or a server's memory runs out.
+
+use quorate_server::history::{Report, Sample};
+
+use super::{Advice, time};
+
+/// A forecast reaches so many times as far as its samples, and at most a month.
+const REACH: f64 = 100.0;
+const HORIZON_MS: f64 = 30.0 * 86_400e3;
+/// Memory also grows while a process warms up, so it needs a longer look.
+const QUOTA_SPAN_MS_MIN: u64 = 15_000;
+const MEMORY_SPAN_MS_MIN: u64 = 600_000;
+/// From this part of its memory limit, a server refuses bulk writes.
+const USABLE_PERCENT: u64 = 65;
+const NEARLY_FULL_PERCENT: u64 = 80;
+
+fn size(bytes: f64) -> String {
+    format!("{:.1} MiB", bytes / f64::from(1 << 20))
+}
+
+/// Bytes for each millisecond, if the floor of each quarter is above that of the one before. So
+/// neither one import nor the sawtooth of compactions counts as growth.
+fn steady_rate(points: &[(u64, u64)]) -> Option<f64> {
+    let quarters = points.rchunks_exact((points.len() / 4).max(1)).take(4);
+    let floors: Vec<_> = quarters
+        .filter_map(|it| Some((it[0].0, it.iter().map(|it| it.1).min()?)))
+        .collect();
+    let rates = floors.windows(2).map(|it| {
+        (it[0].1 as f64 - it[1].1 as f64) / it[0].0.saturating_sub(it[1].0).max(1) as f64
+    });
+    rates
+        .reduce(f64::min)
+        .filter(|it| *it > 0.0 && floors.len() == 4)
+}
+
+/// When a size reaches its limit, and the evidence.
+fn forecast(
+    samples: &[Sample],
+    bytes: fn(&Sample) -> u64,
+    limit: u64,
+    span_ms_min: u64,
+) -> Option<(String, String)> {
+    let points: Vec<_> = samples.iter().map(|it| (it.at_ms, bytes(it))).collect();
+    let &(now_ms, used) = points.last()?;
+    let usage = format!("{} of {} are in use", size(used as f64), size(limit as f64));
+    // Growth may have begun late in the samples.
+    let growth = [0, points.len() / 2, points.len() * 3 / 4]
+        .into_iter()
+        .find_map(|from| {
+            let span_ms =
+                Some(now_ms.saturating_sub(points[from].0)).filter(|it| *it >= span_ms_min)?;
+            let rate = steady_rate(&points[from..])?;
+            let left_ms = limit.checked_sub(used)? as f64 / rate;
+            let evidence = format!(
+                "{usage}, and that has grown by {} an hour for {}",
+                size(rate * 3_600e3),
+                time(span_ms)
+            );
+            (left_ms <= HORIZON_MS.min(span_ms as f64 * REACH)).then(|| {
+                (
+                    format!("runs out in about {}", time(left_ms as u64)),
+                    evidence,
+                )
+            })
+        });
+    growth.or_else(|| {
+        (used >= limit / 100 * NEARLY_FULL_PERCENT).then(|| ("is full, or nearly".into(), usage))
+    })
+}
+
+fn quota(report: &Report) -> Option<Advice> {
+    let (when, evidence) = forecast(
+        &report.samples,
+        |it| it.key_space_bytes,
+        report.quota_bytes?,
+        QUOTA_SPAN_MS_MIN,
+    )?;
+    Some(Advice {
+        code: "quota_runs_out",
+        problem: format!("the key space's quota {when}; then all puts are refused"),
+        evidence,
+        effect: "compaction frees overwritten and deleted values; if live keys fill the quota, raise --quota-backend-bytes".into(),
+        command: "quorate server --auto-compaction-mode revision --auto-compaction-retention 1000 ...   # at once: quorate kv compact REVISION".into(),
+    })
+}
+
+fn memory(report: &Report) -> Option<Advice> {
+    let limit = report.memory_limit_bytes?;
+    let (when, evidence) = forecast(
+        &report.samples,
+        |it| it.memory_bytes,
+        limit / 100 * USABLE_PERCENT,
+        MEMORY_SPAN_MS_MIN,
+    )?;
+    Some(Advice {
+        code: "memory_runs_out",
+        problem: format!(
+            "the memory of server {} {when}; then large writes are refused",
+            report.server
+        ),
+        evidence: format!(
+            "{evidence}; the rest of its limit of {} is a reserve",
+            size(limit as f64)
+        ),
+        effect: "twice the limit gives time to compact the key space, or to add another cluster"
+            .into(),
+        command: format!(
+            "systemctl set-property quorate MemoryMax={}M   # or the pod's memory limit",
+            2 * (limit >> 20)
+        ),
+    })
+}
+
+pub(super) fn advise(reports: &[Report]) -> impl Iterator<Item = Advice> {
+    reports
+        .iter()
+        .find_map(quota)
+        .into_iter()
+        .chain(reports.iter().filter_map(memory))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn advice(mib: fn(u64) -> u64) -> Option<String> {
+        let sample = |minute| Sample {
+            at_ms: minute * 60_000,
+            key_space_bytes: 0,
+            memory_bytes: mib(minute) << 20,
+        };
+        let report = Report {
+            samples: (0..=200).map(sample).collect(),
+            memory_limit_bytes: Some(1_000 << 20),
+            ..Report::default()
+        };
+        memory(&report).map(|it| it.problem)
+    }
+
+    #[test]
+    fn only_steady_growth_is_extrapolated() {
+        assert!(
+            advice(|minute| 30 + minute)
+                .unwrap()
+                .contains("about 7 hours")
+        );
+        assert!(advice(|_| 600).unwrap().contains("nearly"));
+        assert_eq!(advice(|minute| 100 + minute % 20), None);
+        assert_eq!(advice(|minute| if minute < 120 { 50 } else { 400 }), None);
+    }
+}

@@ -1,0 +1,182 @@
+//! Advice from the expiries of nodes' sessions: TTLs, and flapping nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_client::api::{NodeAdmission, NodeView};
+use quorate_server::history::{Expiry, Report};
+
+use super::{Advice, EVENTS_MIN, covering, time};
+
+/// A node that is back only after this long had an outage, which no TTL should cover.
+const PAUSE_MS_MAX: u64 = 30_000;
+/// So many expiries of one node within an hour are flapping.
+const FLAPS_MIN: usize = 4;
+const FLAP_WINDOW_MS: u64 = 3_600_000;
+/// No TTL below this is advised, nor one that rests on fewer keep-alives.
+const TTL_MS_MIN: u64 = 3_000;
+const KEEP_ALIVES_MIN: u64 = 30;
+
+/// The interval at which the SDK sends keep-alives.
+fn interval_ms(ttl_ms: u64) -> u64 {
+    (ttl_ms / 3).min(4_000)
+}
+
+/// The TTL in whole seconds that outlasts a silence. A third of it may be gone when that begins.
+fn ttl_for(silent_ms: u64) -> u64 {
+    (silent_ms * 3 / 2).next_multiple_of(1_000)
+}
+
+/// How long a node that had not crashed was silent.
+fn pause_ms(expiry: &Expiry) -> Option<u64> {
+    let away = expiry
+        .back_after_ms
+        .filter(|it| expiry.was_connected && *it <= PAUSE_MS_MAX)?;
+    Some(expiry.ttl_ms + away)
+}
+
+/// Each expiry once, the oldest first. Only one server had its stream.
+fn merged(reports: &[Report]) -> Vec<Expiry> {
+    let mut all = BTreeMap::new();
+    for seen in reports.iter().flat_map(|it| &it.events.expiries) {
+        let expiry = all.entry(seen.session).or_insert_with(|| seen.clone());
+        expiry.was_connected |= seen.was_connected;
+        expiry.back_after_ms = expiry
+            .back_after_ms
+            .into_iter()
+            .chain(seen.back_after_ms)
+            .min();
+    }
+    let mut all = Vec::from_iter(all.into_values());
+    all.sort_by_key(|it| it.at_ms);
+    all
+}
+
+fn names(expiries: &[&Expiry]) -> String {
+    let all: BTreeSet<_> = expiries.iter().map(|it| it.node.as_str()).collect();
+    let shown = Vec::from_iter(all.iter().copied().take(3)).join(", ");
+    match all.len() {
+        ..=3 => shown,
+        count => format!("{shown} and {} more", count - 3),
+    }
+}
+
+fn set_ttl(ttl_ms: u64) -> String {
+    format!(
+        "quorate contend --ttl {}s ...   # or `ttl` in the SDK's options or the agent's file",
+        ttl_ms / 1_000
+    )
+}
+
+fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
+    let needed: Vec<_> = expiries
+        .iter()
+        .filter_map(|it| pause_ms(it))
+        .map(ttl_for)
+        .collect();
+    let better = covering(needed.clone())?;
+    let avoided = needed.iter().filter(|it| **it <= better).count();
+    Some(Advice {
+        code: "ttl_too_short",
+        problem: format!(
+            "the TTL of {} is too short for {}",
+            time(ttl_ms),
+            names(expiries)
+        ),
+        evidence: format!(
+            "{} sessions expired while their connections were open, and their nodes soon came back",
+            needed.len()
+        ),
+        effect: format!(
+            "with a TTL of {}, {avoided} of these {} expiries would not have happened; a crash takes up to {} longer to notice",
+            time(better),
+            expiries.len(),
+            time(better - ttl_ms)
+        ),
+        command: set_ttl(better),
+    })
+}
+
+fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Advice> {
+    let seen = reports
+        .iter()
+        .flat_map(|it| &it.events.hours)
+        .filter_map(|it| it.keep_alives.get(&ttl_ms));
+    let (count, gap_ms) = seen.fold((0, 0), |(count, gap), it| {
+        (count + it.count, it.gap_ms_max.max(gap))
+    });
+    let late_ms = gap_ms.saturating_sub(interval_ms(ttl_ms));
+    let safe_ms = reports.iter().map(|it| it.ttl_ms_min_safe).max()?;
+    let better = ttl_for((2 * late_ms).max(safe_ms)).max(TTL_MS_MIN);
+    let costly = expiries.iter().filter(|it| it.groups > 0).count();
+    let is_needless = count >= KEEP_ALIVES_MIN
+        && better * 3 <= ttl_ms
+        && expiries.iter().all(|it| pause_ms(it).is_none());
+    (is_needless && costly >= EVENTS_MIN).then(|| Advice {
+        code: "ttl_too_long",
+        problem: format!("the TTL of {} is needlessly long for {}", time(ttl_ms), names(expiries)),
+        evidence: format!("{costly} leaders were gone, and their groups waited for the TTL; none of {count} keep-alives was more than {} late", time(late_ms)),
+        effect: format!("with a TTL of {}, each of these failovers would have been up to {} shorter", time(better), time(ttl_ms - better)),
+        command: set_ttl(better),
+    })
+}
+
+/// `expiries` are of one node.
+fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
+    let recent: Vec<_> = expiries
+        .iter()
+        .filter(|it| it.at_ms + FLAP_WINDOW_MS > now_ms && pause_ms(it).is_none())
+        .collect();
+    let (node, groups) = (
+        &recent.first()?.node,
+        recent.iter().map(|it| it.groups).sum::<u64>(),
+    );
+    (recent.len() >= FLAPS_MIN && groups > 0).then(|| Advice {
+        code: "node_flaps",
+        problem: format!("node {node} is flapping: it crashes or loses its network, and returns"),
+        evidence: format!("its session expired {} times in the last hour, which cost {groups} failovers", recent.len()),
+        effect: "it is not elected until you have repaired and uncordoned it; its groups need other contenders".into(),
+        command: format!("quorate node drain -- '{}'", node.as_str().replace('\'', r"'\''")),
+    })
+}
+
+/// `is_complete`: whether all servers have reported. Otherwise a pause may look like a crash.
+pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) -> Vec<Advice> {
+    let expiries = merged(reports);
+    let current: BTreeMap<_, _> = nodes.iter().map(|it| (&it.spec.name, it)).collect();
+    let ttls_in_use: BTreeSet<_> = nodes
+        .iter()
+        .filter_map(|it| it.session.map(|_| it.ttl_ms))
+        .collect();
+    let (mut by_ttl, mut by_node) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
+    // Advice that has been followed is not given again.
+    for expiry in &expiries {
+        let node = current.get(&expiry.node);
+        if ttls_in_use.contains(&expiry.ttl_ms)
+            && node.is_none_or(|it| it.session.is_none() || it.ttl_ms == expiry.ttl_ms)
+        {
+            by_ttl.entry(expiry.ttl_ms).or_default().push(expiry);
+        }
+        if node.is_none_or(|it| it.admission == NodeAdmission::Open) {
+            by_node.entry(&expiry.node).or_default().push(expiry);
+        }
+    }
+    let mut advice: Vec<_> = by_ttl
+        .iter()
+        .filter_map(|(ttl, it)| too_short(*ttl, it))
+        .collect();
+    if is_complete {
+        let now_ms = reports
+            .iter()
+            .flat_map(|it| &it.samples)
+            .map(|it| it.at_ms)
+            .max()
+            .unwrap_or(0);
+        advice.extend(
+            by_ttl
+                .iter()
+                .filter_map(|(ttl, it)| too_long(*ttl, it, reports)),
+        );
+        advice.extend(by_node.values().filter_map(|it| flapping(it, now_ms)));
+    }
+    advice
+}

@@ -1,0 +1,50 @@
+//! The log of commands that keep running.
+
+use std::io::IsTerminal;
+
+use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::MakeExt as _;
+use tracing_subscriber::fmt::format::{Writer, debug_fn};
+
+use crate::exit::Failure;
+use crate::output::Format;
+
+/// How many lines of the log wait for a slow reader.
+const LOG_LINES_MAX: usize = 8_192;
+
+/// A user's text in a field must not begin a line of its own.
+fn write_field(
+    to: &mut Writer<'_>,
+    field: &tracing::field::Field,
+    value: &dyn std::fmt::Debug,
+) -> std::fmt::Result {
+    to.write_str(&quorate_text::printable(&match field.name() {
+        "message" => format!("{value:?}"),
+        name => format!("{name}={value:?}"),
+    }))
+}
+
+/// Logs to standard error until the result is dropped. While its reader stalls or is gone, lines
+/// are dropped.
+pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<WorkerGuard> {
+    let filter: EnvFilter = filter.parse().map_err(|error| {
+        Failure::usage(format!("`log_filter` is `{filter}`: {error}"))
+            .with_hint("write a level (error, warn, info, debug) or module=level pairs")
+    })?;
+    let (writer, guard) = NonBlockingBuilder::default()
+        .buffered_lines_limit(LOG_LINES_MAX)
+        .finish(std::io::stderr());
+    let lines = tracing_subscriber::fmt()
+        .log_internal_errors(false)
+        .with_env_filter(filter)
+        .with_writer(writer);
+    match format {
+        Format::Json => lines.json().flatten_event(true).init(),
+        Format::Table => lines
+            .fmt_fields(debug_fn(write_field).delimited(" "))
+            .with_ansi(std::io::stderr().is_terminal())
+            .init(),
+    }
+    Ok(guard)
+}

@@ -1,0 +1,139 @@
+// Is anything wrong?
+
+import { h } from "../dom.js";
+import { badge, banner, card, command, count, duration, table, url } from "../widgets.js";
+
+/**
+ * @typedef {{name: string, address: string, region: string, role: string, is_up: boolean,
+ *   is_drained: boolean, round_trip_us: number | null}} Server
+ * @typedef {{servers: Server[], mode: string, mode_reasons: string[], version: string,
+ *   quorum: {has_leader: boolean, survives_one_loss: boolean, term: number},
+ *   warnings: {message: string}[], groups: number, groups_leaderless: number,
+ *   shards_under_replicated: number, shards_stuck: number, operations_running: number | null,
+ *   operations_paused: number | null, approvals_waiting: number, divergences_open: number,
+ *   meta: import("../api.js").Meta}} Overview
+ * @typedef {{title: string, value: string, note: string, tone: import("../widgets.js").Tone,
+ *   href?: string}} Tile
+ */
+
+/** @param {Overview} it @returns {Tile[]} */
+function backboneTiles(it) {
+  const up = it.servers.filter((server) => server.is_up).length;
+  const hasQuorum = it.quorum.has_leader && !it.meta.is_stale;
+  const margin = it.quorum.survives_one_loss
+    ? "survives the loss of any server"
+    : "losing a server can stop it";
+  return [
+    {
+      title: "Servers up",
+      value: `${up} of ${it.servers.length}`,
+      note: `this one runs ${it.version}`,
+      tone: up < it.servers.length ? "bad" : "good",
+    },
+    hasQuorum
+      ? { title: "Quorum", value: "Yes", note: margin, tone: "good" }
+      : { title: "Quorum", value: "No", note: "as far as this server sees", tone: "bad" },
+    it.mode === "normal"
+      ? { title: "Mode", value: "Normal", note: "background work runs", tone: "good" }
+      : { title: "Mode", value: "Degraded", note: "background work waits", tone: "warn" },
+  ];
+}
+
+/** @param {Overview} it @returns {Tile[]} */
+function workTiles(it) {
+  /** @type {[string, number | null, string, "warn" | "bad", string][]} */
+  const counts = [
+    [
+      "Leaderless groups",
+      it.groups_leaderless,
+      `of ${count(it.groups)} groups`,
+      "bad",
+      url("groups", { troubled: "true" }),
+    ],
+    [
+      "Under-replicated shards",
+      it.shards_under_replicated,
+      `${it.shards_stuck} moves are stuck`,
+      "bad",
+      url("sets"),
+    ],
+    [
+      "Paused operations",
+      it.operations_paused,
+      `${it.operations_running} running`,
+      "warn",
+      url("operations"),
+    ],
+    [
+      "Waiting approvals",
+      it.approvals_waiting,
+      "changes that others must approve",
+      "warn",
+      url("approvals"),
+    ],
+    [
+      "Open divergences",
+      it.divergences_open,
+      "writes to merge or discard",
+      "warn",
+      url("divergences", { troubled: "true" }),
+    ],
+  ];
+  return counts.map(([title, number, note, tone, href]) =>
+    number === null
+      ? { title, value: "–", note: "needs a role for the whole cluster", tone: "" }
+      : { title, value: count(number), note, tone: number ? tone : "good", href },
+  );
+}
+
+/** @param {Overview} it @param {Tile[]} tiles */
+function verdict(it, tiles) {
+  const wrong = tiles.filter((tile) => tile.tone === "bad" || tile.tone === "warn");
+  const lines = [
+    wrong.map((tile) => `${tile.title}: ${tile.value}`).join(" · "),
+    it.shards_stuck > 0 && `Stuck shard moves: ${it.shards_stuck}`,
+    ...it.mode_reasons,
+    ...it.warnings.map((warning) => warning.message),
+  ].filter(Boolean);
+  if (lines.length === 0)
+    return banner("good", "All is well", "All servers answer, and every group has a leader.");
+  return banner(
+    wrong.some((tile) => tile.tone === "bad") ? "bad" : "warn",
+    "Needs attention",
+    ...lines,
+  );
+}
+
+/** @param {Tile} tile */
+function draw({ title, value, note, tone, href }) {
+  return h(
+    `${href ? "a" : "div"}.tile.${tone}`,
+    { href: href ?? false },
+    h("span", {}, title),
+    h("strong", {}, value),
+    h("small", {}, note),
+  );
+}
+
+/** @param {Overview} answer */
+export function overview(answer) {
+  const tiles = [...backboneTiles(answer), ...workTiles(answer)];
+  const servers = table(answer.servers, "", {
+    Name: (it) => it.name,
+    State: (it) => [badge(it.is_up ? "up" : "down"), it.is_drained && " drained"],
+    Role: (it) => badge(it.role),
+    Address: (it) => h("code", {}, it.address),
+    Region: (it) => it.region || "–",
+    "Round trip": (it) => (it.is_up && it.round_trip_us ? duration(it.round_trip_us / 1000) : "–"),
+  });
+  return [
+    verdict(answer, tiles),
+    h("div.tiles", {}, tiles.map(draw)),
+    card(`Servers in term ${answer.quorum.term}`, servers),
+    card(
+      "Commands",
+      command("Ask each server for its own warnings", "status"),
+      command("See what to tune", "advise"),
+    ),
+  ];
+}

@@ -1,0 +1,118 @@
+//! Groups and nodes.
+
+use quorate_coord::Group;
+use quorate_types::{Action, GroupName, Phase};
+use serde_json::{Value, json};
+
+use super::{Answer, Ask, parse};
+use crate::api::{convert, explain, no_group};
+
+const CONTENDERS_MAX: usize = 200;
+
+pub(super) fn is_led(phase: Phase) -> bool {
+    matches!(phase, Phase::Active | Phase::Draining)
+}
+
+fn row(group: &Group) -> Value {
+    let state = convert::group_state(group);
+    json!({
+        "name": state.name,
+        "phase": state.phase,
+        "leader": state.leader(),
+        "tenure": state.tenure,
+        "token": state.token,
+        "vacancy": state.vacancy,
+        "contenders": group.contenders.len(),
+    })
+}
+
+impl Ask {
+    /// The prefixes below `within` that the caller may see, sorted and without overlap.
+    pub(super) fn visible_prefixes(&self, within: &str) -> Vec<String> {
+        if self.allow(within).is_ok() {
+            return vec![within.to_owned()];
+        }
+        let grants = self.version.state.grants().filter(|(user, it)| {
+            *user == self.caller.principal.as_str()
+                && it.prefix.starts_with(within)
+                && it.allows(Action::View, Some(&it.prefix))
+        });
+        let mut prefixes: Vec<_> = grants.map(|(_, it)| it.prefix).collect();
+        prefixes.sort();
+        prefixes.dedup_by(|longer, shorter| longer.starts_with(shorter.as_str()));
+        prefixes
+    }
+
+    pub(super) fn groups(&self) -> Answer {
+        let (state, query) = (&self.version.state, &self.query);
+        let (after, prefixes) = (
+            parse("after", &query.after, GroupName::new)?,
+            self.visible_prefixes(&query.prefix),
+        );
+        let is_of_node = |it: &Group| {
+            it.tenure
+                .as_ref()
+                .and_then(|it| it.node.as_ref())
+                .is_some_and(|it| it.as_str() == query.node)
+        };
+        let found = prefixes
+            .iter()
+            .flat_map(|it| state.groups_after(it, after.as_ref()))
+            .filter(|it| {
+                !(query.troubled && is_led(it.phase))
+                    && (query.node.is_empty() || is_of_node(it))
+                    && it.key.name.as_str().contains(&query.q)
+            });
+        Ok(self.page(found.map(|it| (&it.key.name, row(it)))))
+    }
+
+    pub(super) fn group(&self) -> Answer {
+        let name = self.name(GroupName::new)?;
+        self.allow(name.as_str())?;
+        let found = self
+            .version
+            .state
+            .group(&name)
+            .zip(explain::explain(&self.version, &name));
+        let (group, mut why) = found.ok_or_else(|| no_group(&name))?;
+        why.contenders.truncate(CONTENDERS_MAX);
+        let past = group.history.iter().filter_map(|it| {
+            let (began, cause) = (it.activated_at?, it.revoked_for.unwrap_or(it.cause));
+            Some(json!({
+                "node": it.node, "tenure": it.number, "token": it.token,
+                "began_ms": began.0, "ended_ms": it.ended_at.0, "cause": cause,
+            }))
+        });
+        let current = group.tenure.as_ref().and_then(|it| {
+            Some(json!({
+                "node": it.node, "tenure": it.number, "token": it.token,
+                "began_ms": it.activated_at?.0, "ended_ms": null, "cause": it.revoked_for,
+            }))
+        });
+        let leaders = Vec::from_iter(past.chain(current));
+        Ok(json!({ "group": row(group), "why": why, "leaders": leaders }))
+    }
+
+    pub(super) fn nodes(&self) -> Value {
+        let (state, query) = (&self.version.state, &self.query);
+        let found = state.nodes().filter(|it| {
+            let has_label = || {
+                it.spec
+                    .labels
+                    .iter()
+                    .any(|(key, value)| format!("{key}={value}").contains(&query.q))
+            };
+            *it.spec.name.as_str() > *query.after
+                && (it.spec.name.as_str().contains(&query.q) || has_label())
+        });
+        self.page(found.map(|it| {
+            let view = convert::node_view(state, it);
+            let row = json!({
+                "name": view.spec.name, "labels": view.spec.labels, "admission": view.admission,
+                "is_live": view.session.is_some() && !view.revoked,
+                "ttl_ms": view.ttl_ms, "tenures": view.tenures,
+            });
+            (&it.spec.name, row)
+        }))
+    }
+}

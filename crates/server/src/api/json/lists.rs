@@ -1,0 +1,157 @@
+//! Shards, databases, operations, approvals and divergences.
+
+use std::collections::BTreeMap;
+
+use quorate_types::{GroupName, OperationNumber, ReplicaStatus};
+use quorate_wire::api::{ApiError, ApiErrorKind, ListChanges, ListDivergences, ListOperations};
+use serde_json::{Value, json};
+
+use super::{Answer, Ask, LOCAL};
+use crate::api::shards;
+
+/// `quorate redis create` puts this among the preferred labels of a set's group.
+const DATABASE_LABEL: &str = "quorate/first-primary";
+
+impl Ask {
+    pub(super) fn sets(&self) -> Value {
+        let state = &self.version.state;
+        let health: BTreeMap<_, _> = state
+            .shard_health(self.version.cluster_time_now())
+            .collect();
+        let sets = shards::overview(state, &self.caller).0.into_iter();
+        self.page(sets.filter(|it| *it.set.as_str() > *self.query.after).map(|it| {
+            let health = health.get(&it.set).copied().unwrap_or_default();
+            let row = json!({
+                "name": it.set, "shards": it.shards, "replicas": it.spec.replicas,
+                "moving": it.moving, "stuck": health.stuck,
+                "leaderless": health.leaderless, "under_replicated": health.under_replicated,
+            });
+            (it.set, row)
+        }))
+    }
+
+    pub(super) fn shards(&self) -> Answer {
+        let (state, set) = (&self.version.state, self.name(GroupName::new)?);
+        self.allow(&format!("{set}/"))?;
+        let unknown = || {
+            ApiError::new(
+                ApiErrorKind::UnknownGroup,
+                format!("set {set:?} does not exist"),
+            )
+        };
+        let spec = &state
+            .shard_sets()
+            .find(|it| *it.0 == set)
+            .ok_or_else(unknown)?
+            .1
+            .spec;
+        let label = spec.spread.as_deref().unwrap_or("zone");
+        let hosts = state.shard_hosts().filter(|it| it.1.sets.contains(&set));
+        let hosts = hosts.map(|(node, it)| {
+            json!({
+                "node": node, "zone": it.labels.get(label),
+                "is_away": it.away_since.is_some(), "is_drained": it.is_drained,
+            })
+        });
+        let found = state
+            .shards()
+            .filter(|(name, it)| it.set == set && *name.as_str() > *self.query.after);
+        let views = found
+            .map(|(name, it)| (name, shards::view(state, name, it)))
+            .filter(|(_, it)| {
+                let count = |status| it.replicas.iter().filter(|it| it.status == status).count();
+                let is_whole =
+                    it.replicas.len() == spec.replicas as usize && it.waits_for.is_none();
+                !(self.query.troubled
+                    && is_whole
+                    && count(ReplicaStatus::Leads) == 1
+                    && count(ReplicaStatus::Ready) + 1 == it.replicas.len())
+            });
+        let mut page = self.page(views);
+        page["hosts"] = hosts.collect();
+        Ok(page)
+    }
+
+    pub(super) fn databases(&self) -> Value {
+        let state = &self.version.state;
+        let later = state
+            .shards()
+            .filter(|(name, _)| *name.as_str() > *self.query.after);
+        self.page(later.filter(|it| it.1.slots.from == 0).filter_map(|(name, shard)| {
+            let reported = self.api.lags.of(name);
+            let is_database = reported.is_some() || state.group(name)?.spec.prefer.iter().any(|it| it.0 == DATABASE_LABEL);
+            let replicas = shards::view(state, name, shard).replicas;
+            let row = json!({ "set": shard.set, "shard": name, "replicas": replicas, "reported": reported });
+            (is_database && shards::may_view_set(state, &self.caller, &shard.set)).then_some((name, row))
+        }))
+    }
+
+    /// A page of numbered items, the newest first.
+    fn newest_first<T: serde::Serialize>(
+        &self,
+        mut items: Vec<T>,
+        number: impl Fn(&T) -> u64,
+    ) -> Answer {
+        let before = self.after_number()?.unwrap_or(u64::MAX);
+        items.sort_by_key(&number);
+        Ok(self.page(
+            items
+                .iter()
+                .rev()
+                .map(|it| (number(it), it))
+                .filter(|it| it.0 < before),
+        ))
+    }
+
+    pub(super) async fn operations(&self) -> Answer {
+        let request = ListOperations {
+            freshness: LOCAL,
+            number: None,
+        };
+        let list = self.api.describe_operations(&self.caller, request).await?;
+        self.newest_first(list.operations, |it| it.view.number.0)
+    }
+
+    pub(super) async fn operation(&self) -> Answer {
+        let number = OperationNumber(self.name(str::parse)?);
+        let request = ListOperations {
+            freshness: LOCAL,
+            number: Some(number),
+        };
+        let found = self
+            .api
+            .describe_operations(&self.caller, request)
+            .await?
+            .operations
+            .pop();
+        let unknown = || {
+            ApiError::new(
+                ApiErrorKind::UnknownOperation,
+                format!("there is no operation {number}"),
+            )
+        };
+        let (mut operation, after) = (found.ok_or_else(unknown)?, self.after_number()?);
+        let steps = (0..).zip(std::mem::take(&mut operation.each));
+        let mut page = self.page(steps.filter(|it| Some(it.0) > after));
+        page["operation"] = json!(operation);
+        Ok(page)
+    }
+
+    pub(super) async fn approvals(&self) -> Answer {
+        let list = self
+            .api
+            .list_changes(&self.caller, ListChanges(LOCAL))
+            .await?;
+        self.newest_first(list.waiting, |it| it.number.0)
+    }
+
+    pub(super) async fn divergences(&self) -> Answer {
+        let mut list = self
+            .api
+            .list_divergences(&self.caller, ListDivergences::new(LOCAL, None))
+            .await?;
+        list.divergences
+            .retain(|it| !self.query.troubled || it.tail.state.is_open());
+        self.newest_first(list.divergences, |it| it.id)
+    }
+}

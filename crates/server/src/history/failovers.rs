@@ -1,0 +1,357 @@
+//! Follows each failover from the entry that ends tenures until their groups are led again. Every
+//! server counts it; the leader also logs and traces it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use foldhash::HashMap;
+use opentelemetry::KeyValue;
+use quorate_coord::{Event, State, TenureOf};
+use quorate_replica::AppliedEntry;
+use quorate_types::{Cause, GroupName, LogIndex, NodeName, Phase, SessionId, TraceId};
+
+use super::{EVENTS_MAX, Expiry, Failovers, lock, push_bounded};
+use crate::api::ApiState;
+use crate::traces::Span;
+
+/// How many groups are followed at once, and how many of one failover get spans.
+const GAPS_MAX: usize = 200_000;
+const TRACED_GROUPS_MAX: u64 = 10;
+/// A failover that takes longer is counted with this time, and ends as an error.
+const OPEN_MAX: Duration = Duration::from_mins(10);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
+
+/// An entry, and the session whose tenures it has ended.
+type Key = (LogIndex, Option<SessionId>);
+
+struct Failover {
+    span: Span,
+    cause: Cause,
+    node: String,
+    /// For an expiry, the node's last keep-alive.
+    began: SystemTime,
+    groups: u64,
+    unled: u64,
+    led: Failovers,
+}
+
+/// A group without a leader.
+struct Gap {
+    failover: Key,
+    /// When its phase began, if it gets spans.
+    phase_began: Option<SystemTime>,
+}
+
+/// # Invariants
+/// - Each failover's `unled` is the number of its gaps.
+#[derive(Default)]
+pub(super) struct Tracker {
+    /// The name and TTL of each node's session, which the state forgets at its end.
+    sessions: HashMap<SessionId, (NodeName, u64)>,
+    open: BTreeMap<Key, Failover>,
+    gaps: HashMap<GroupName, Gap>,
+}
+
+/// What the events of one entry share.
+struct Moment<'a> {
+    api: &'a ApiState,
+    /// The state after the entry, or a later one.
+    state: &'a State,
+    entry: &'a AppliedEntry,
+    now: SystemTime,
+}
+
+fn leads(api: &ApiState) -> bool {
+    api.role.borrow().leader == Some(api.own)
+}
+
+fn is_led(phase: Phase) -> bool {
+    matches!(phase, Phase::Active | Phase::Draining)
+}
+
+impl Failover {
+    fn count(&mut self, groups: u64, now: SystemTime) {
+        let ms = now
+            .duration_since(self.began)
+            .unwrap_or_default()
+            .as_millis() as u64;
+        self.led.add(Failovers {
+            count: groups,
+            leaderless_ms: groups * ms,
+            leaderless_ms_max: ms,
+        });
+    }
+
+    fn finish(mut self, api: &ApiState, now: SystemTime) {
+        self.count(self.unled, now);
+        let Self {
+            span,
+            cause,
+            node,
+            groups,
+            unled,
+            led,
+            ..
+        } = self;
+        lock(&api.history.events)
+            .this_hour()
+            .failovers
+            .entry(cause)
+            .or_default()
+            .add(led);
+        api.metrics
+            .failover_seconds
+            .record(Duration::from_millis(led.leaderless_ms_max));
+        if !leads(api) {
+            return;
+        }
+        // Handovers are routine, and a rebalance makes thousands.
+        if cause != Cause::Released {
+            tracing::info!(trace_id = %span.trace, ?cause, node, groups, unled, ms = led.leaderless_ms_max, "a failover has ended");
+        }
+        let attributes = vec![
+            KeyValue::new("quorate.cause", format!("{cause:?}")),
+            KeyValue::new("quorate.node", node),
+            KeyValue::new("quorate.groups", groups.cast_signed()),
+        ];
+        let mut span = span.finish("failover", [self.began, now], attributes);
+        if unled > 0 {
+            span.status =
+                opentelemetry::trace::Status::error(format!("{unled} groups have no leader"));
+        }
+        api.calls.traces.send(span);
+    }
+}
+
+impl Tracker {
+    pub(super) fn trace_of(&self, group: &GroupName) -> Option<TraceId> {
+        Some(self.open.get(&self.gaps.get(group)?.failover)?.span.trace)
+    }
+
+    /// Returns whether the node has a session that was not known.
+    fn note_node(&mut self, state: &State, name: &NodeName) -> bool {
+        let session = state.node(name).and_then(|it| state.session(it.session?));
+        session.is_some_and(|it| {
+            self.sessions
+                .insert(it.key.id, (name.clone(), it.ttl_ms))
+                .is_none()
+        })
+    }
+
+    fn on_entry(&mut self, at: &Moment<'_>) {
+        let mut ended = Vec::new();
+        for event in &at.entry.events {
+            match event {
+                Event::Transition {
+                    from,
+                    to,
+                    cause,
+                    tenure,
+                    ..
+                } => match (is_led(*from), is_led(*to)) {
+                    (true, true) => {}
+                    (true, false) => self.open_gap(at, *cause, tenure),
+                    (false, _) => self.advance_gap(at, [*from, *to], tenure),
+                },
+                Event::GroupDeleted { group } => self.close_gap(at, &group.name),
+                Event::SessionEnded { session, cause } => ended.push((session.id, *cause)),
+                Event::NodeChanged { node } if self.note_node(at.state, node) => {
+                    let mut events = lock(&at.api.history.events);
+                    if let Some(last) = events.expiries.iter_mut().rfind(|it| it.node == *node) {
+                        last.back_after_ms
+                            .get_or_insert(crate::clock::wall().0.saturating_sub(last.at_ms));
+                    }
+                }
+                _ => {}
+            }
+        }
+        for (session, cause) in ended {
+            self.on_session_ended(at, session, cause);
+        }
+        let begun = self
+            .open
+            .extract_if((at.entry.index, None).., |_, it| it.unled == 0);
+        begun.for_each(|(_, it)| it.finish(at.api, at.now));
+    }
+
+    fn on_session_ended(&mut self, at: &Moment<'_>, session: SessionId, cause: Cause) {
+        let Some((node, ttl_ms)) = self
+            .sessions
+            .remove(&session)
+            .filter(|_| cause == Cause::Expired)
+        else {
+            return;
+        };
+        let failover = self.open.get(&(at.entry.index, Some(session)));
+        let groups = failover.map_or(0, |it| it.groups);
+        if leads(at.api) {
+            tracing::info!(trace_id = %at.entry.trace, %node, ttl_ms, groups, "a node's session has expired");
+            if let Some(failover) = failover {
+                let traces = &at.api.calls.traces;
+                traces.send(traces.child(failover.span).finish(
+                    "expiry",
+                    [failover.began, at.now],
+                    Vec::new(),
+                ));
+            }
+        }
+        let mut events = lock(&at.api.history.events);
+        let expiry = Expiry {
+            at_ms: crate::clock::wall().0,
+            was_connected: events.connected.contains(&session),
+            back_after_ms: at.state.node(&node).and_then(|it| it.session).map(|_| 0),
+            session,
+            node,
+            ttl_ms,
+            groups,
+        };
+        push_bounded(&mut events.expiries, expiry, EVENTS_MAX);
+    }
+
+    fn open_gap(&mut self, at: &Moment<'_>, cause: Cause, tenure: &TenureOf) {
+        let name = &tenure.key.group;
+        // A job that is done leaves its group on purpose.
+        let is_left = || {
+            at.state
+                .group(name)
+                .is_none_or(|it| it.deleting || it.contenders.is_empty())
+        };
+        if self.gaps.len() >= GAPS_MAX || cause != Cause::Expired && is_left() {
+            return;
+        }
+        let (key, traces) = ((at.entry.index, tenure.holder), &at.api.calls.traces);
+        let failover = self.open.entry(key).or_insert_with(|| {
+            let expired = tenure.holder.filter(|_| cause == Cause::Expired);
+            let ttl_ms = expired
+                .and_then(|it| self.sessions.get(&it))
+                .map_or(0, |it| it.1);
+            // All servers must make up the same id.
+            let made_up =
+                || TraceId(fastrand::Rng::with_seed(at.api.cluster.0 ^ at.entry.index.0).u128(1..));
+            Failover {
+                span: traces.root(
+                    Some(at.entry.trace)
+                        .filter(|it| it.0 > 0)
+                        .unwrap_or_else(made_up),
+                ),
+                cause,
+                node: tenure.node.iter().map(NodeName::as_str).collect(),
+                began: at.now - Duration::from_millis(ttl_ms),
+                groups: 0,
+                unled: 0,
+                led: Failovers::default(),
+            }
+        });
+        (failover.groups, failover.unled) = (failover.groups + 1, failover.unled + 1);
+        let phase_began =
+            (traces.is_on() && failover.groups <= TRACED_GROUPS_MAX).then_some(at.now);
+        self.gaps.insert(
+            name.clone(),
+            Gap {
+                failover: key,
+                phase_began,
+            },
+        );
+    }
+
+    fn advance_gap(&mut self, at: &Moment<'_>, [from, to]: [Phase; 2], tenure: &TenureOf) {
+        let (name, traces) = (&tenure.key.group, &at.api.calls.traces);
+        if traces.is_on()
+            && let Some(Gap {
+                failover,
+                phase_began: Some(began),
+            }) = self.gaps.get_mut(name)
+            && let Some(failover) = self.open.get(failover)
+        {
+            let times = [std::mem::replace(began, at.now), at.now];
+            let mut attributes = vec![KeyValue::new("quorate.group", name.to_string())];
+            attributes.extend(
+                tenure
+                    .node
+                    .as_ref()
+                    .map(|it| KeyValue::new("quorate.node", it.to_string())),
+            );
+            if leads(at.api) {
+                traces.send(
+                    traces
+                        .child(failover.span)
+                        .finish(from.name(), times, attributes),
+                );
+            }
+        }
+        if is_led(to) {
+            self.close_gap(at, name);
+        }
+    }
+
+    fn close_gap(&mut self, at: &Moment<'_>, name: &GroupName) {
+        if let Some(Gap { failover: key, .. }) = self.gaps.remove(name)
+            && let Some(failover) = self.open.get_mut(&key)
+        {
+            failover.unled -= 1;
+            failover.count(1, at.now);
+            // The entry that begins a failover may still add groups to it.
+            if failover.unled == 0
+                && key.0 < at.entry.index
+                && let Some(done) = self.open.remove(&key)
+            {
+                done.finish(at.api, at.now);
+            }
+        }
+    }
+
+    fn sweep(&mut self, api: &ApiState) {
+        let (now, before) = (SystemTime::now(), self.open.len());
+        let overdue = self.open.extract_if(.., |_, it| it.began + OPEN_MAX < now);
+        overdue.for_each(|(_, it)| it.finish(api, now));
+        if self.open.len() < before {
+            self.gaps
+                .retain(|_, it| self.open.contains_key(&it.failover));
+        }
+        self.gaps.shrink_to(2 * self.gaps.len());
+    }
+}
+
+pub(super) async fn follow_forever(api: Arc<ApiState>) {
+    // Entries that are replayed at a start would be counted again.
+    while api.contact.caught_up().await.is_err() {}
+    let mut sweeps = tokio::time::interval(SWEEP_INTERVAL);
+    loop {
+        let ((version, mut place), mut tracker) = (api.publisher.subscribe(), Tracker::default());
+        for node in version.state.nodes() {
+            tracker.note_node(&version.state, &node.spec.name);
+        }
+        *lock(&api.history.tracker) = tracker;
+        drop(version);
+        loop {
+            let batch = tokio::select! {
+                batch = api.publisher.next(&mut place) => batch,
+                _ = sweeps.tick() => {
+                    lock(&api.history.tracker).sweep(&api);
+                    continue;
+                }
+            };
+            // After a snapshot, the open failovers are not known.
+            let Some(batch) = batch else { break };
+            let follow = || {
+                let (version, now) = (api.publisher.version(), SystemTime::now());
+                let mut tracker = lock(&api.history.tracker);
+                for entry in &batch.applied {
+                    tracker.on_entry(&Moment {
+                        api: &api,
+                        state: &version.state,
+                        entry,
+                        now,
+                    });
+                }
+            };
+            if batch.is_large() {
+                tokio::task::block_in_place(follow);
+            } else {
+                follow();
+            }
+            tokio::task::consume_budget().await;
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! The history as servers store and send it (docs/reference/http-api.md#history).
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use quorate_types::{Action, Cause, NodeName, Principal, SessionId};
+use quorate_wire::api::ApiError;
+use serde::{Deserialize, Serialize};
+
+use super::{HOUR_MS, lock};
+use crate::api::ApiState;
+
+/// What one server has seen. Times are Unix milliseconds.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    /// The server's name.
+    pub server: String,
+    /// What outlasts a restart.
+    pub events: Events,
+    /// Sizes since the server's start, at even intervals, and the current ones.
+    pub samples: Vec<Sample>,
+    /// The key space's quota.
+    pub quota_bytes: Option<u64>,
+    /// The limit of its cgroup.
+    pub memory_limit_bytes: Option<u64>,
+    /// The least election timeout of its configuration.
+    pub detection_min_ms: u64,
+    /// The least TTL that outlasts an election of the servers.
+    pub ttl_ms_min_safe: u64,
+    /// The syncs of its log since its start: how many took at most so many microseconds.
+    pub syncs: Vec<(u64, u64)>,
+    /// The regions without which the servers have no quorum.
+    pub vital_regions: BTreeSet<String>,
+}
+
+/// The part of a history that is saved.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Events {
+    /// Sums for each hour in which the server ran.
+    pub hours: VecDeque<Hour>,
+    /// The last sessions of nodes that expired.
+    pub expiries: VecDeque<Expiry>,
+    /// The last times that this server was replaced as the leader, although its process lived.
+    pub lost_elections: VecDeque<LostElection>,
+    /// Sessions that ended with an open stream, before their expiry was noted.
+    #[serde(skip)]
+    pub(super) connected: VecDeque<SessionId>,
+}
+
+/// One hour.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Hour {
+    /// Its start.
+    pub at_ms: u64,
+    /// How long the server ran in it.
+    pub observed_s: u64,
+    /// The groups that got a new leader, by why they had lost the last.
+    pub failovers: BTreeMap<Cause, Failovers>,
+    /// The keep-alives of this server's streams, by TTL.
+    pub keep_alives: BTreeMap<u64, KeepAlives>,
+    /// The server's longest pause while it led.
+    pub pause_ms_max: u64,
+}
+
+/// Failovers of groups.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Failovers {
+    /// How many.
+    pub count: u64,
+    /// The sum of their times without a leader. That of an expiry includes the TTL.
+    pub leaderless_ms: u64,
+    /// The longest.
+    pub leaderless_ms_max: u64,
+}
+
+impl Failovers {
+    /// Adds others.
+    pub fn add(&mut self, other: Self) {
+        self.count += other.count;
+        self.leaderless_ms += other.leaderless_ms;
+        self.leaderless_ms_max = self.leaderless_ms_max.max(other.leaderless_ms_max);
+    }
+}
+
+/// Confirmed keep-alives.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct KeepAlives {
+    /// How many.
+    pub count: u64,
+    /// The longest time between two of one stream.
+    pub gap_ms_max: u64,
+}
+
+/// A node's session that expired.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Expiry {
+    /// When.
+    pub at_ms: u64,
+    /// The session.
+    pub session: SessionId,
+    /// Its node.
+    pub node: NodeName,
+    /// Its TTL.
+    pub ttl_ms: u64,
+    /// How many groups it led.
+    pub groups: u64,
+    /// Whether its stream to this server was still open: it was paused or cut off, not killed.
+    pub was_connected: bool,
+    /// How much later the node had a new session.
+    pub back_after_ms: Option<u64>,
+}
+
+/// An election that replaced a living leader.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct LostElection {
+    /// When the former leader learned of it.
+    pub at_ms: u64,
+    /// How long it was paused or cut off.
+    pub silent_ms: u64,
+}
+
+/// Sizes at one moment.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Sample {
+    /// When.
+    pub at_ms: u64,
+    /// The key space with its history.
+    pub key_space_bytes: u64,
+    /// The process's resident memory.
+    pub memory_bytes: u64,
+}
+
+/// The buckets of the histogram of syncs. The metrics library gives them only as text.
+fn sync_buckets(metrics: &str) -> Vec<(u64, u64)> {
+    let bucket = |line: &str| {
+        let (seconds, count) = line
+            .strip_prefix("quorate_log_sync_seconds_bucket{le=\"")?
+            .split_once("\"} ")?;
+        let us = (seconds.parse::<f64>().ok()? * 1e6).round().min(1e15);
+        Some((us as u64, count.parse().ok()?))
+    };
+    metrics.lines().filter_map(bucket).collect()
+}
+
+impl ApiState {
+    pub(crate) fn history_report(
+        &self,
+        caller: &Principal,
+        since_ms: u64,
+    ) -> Result<Report, ApiError> {
+        crate::access::allow(
+            &self.publisher.version().state,
+            caller,
+            Action::View,
+            Some(""),
+        )?;
+        let mut events = lock(&self.history.events).clone();
+        events
+            .hours
+            .retain(|it| it.at_ms.saturating_add(HOUR_MS) > since_ms);
+        events.expiries.retain(|it| it.at_ms >= since_ms);
+        events.lost_elections.retain(|it| it.at_ms >= since_ms);
+        let mut samples = lock(&self.history.samples).clone();
+        samples.retain(|it| it.at_ms >= since_ms);
+        samples.push(super::sampler::sample(self));
+        Ok(Report {
+            server: self.name.clone(),
+            events,
+            samples,
+            quota_bytes: self.history.quota_bytes,
+            memory_limit_bytes: crate::admission::memory::cgroup_limit(),
+            detection_min_ms: self.timing.detection_min.as_millis() as u64,
+            ttl_ms_min_safe: self.ttl_ms_min_safe,
+            syncs: sync_buckets(&self.metrics.render()),
+            vital_regions: self.vital_regions(),
+        })
+    }
+
+    fn vital_regions(&self) -> BTreeSet<String> {
+        let known = self.membership.borrow().clone();
+        let (configuration, members) = (&known.configuration, known.members());
+        let is_vital = |region: &String| {
+            let survives = |id| members.get(&id).is_none_or(|it| it.region != *region);
+            !(configuration.has_election_quorum(survives)
+                && configuration.has_commit_quorum(survives))
+        };
+        let regions = members.values().map(|it| it.region.clone());
+        regions
+            .filter(|it| !it.is_empty() && is_vital(it))
+            .collect()
+    }
+}
