@@ -99,7 +99,7 @@ test("a Redis set shows its roles, lag, replicas and divergence", async (context
   await lab.startDemo("redis --shop");
   await lab.visit("databases", /\d bytes/);
   assert.equal(await lab.page.getByText("primary", { exact: true }).count(), 1);
-  await lab.visit("divergences?troubled=true", "quorate divergence discard");
+  await lab.visit("divergences", /[1-9]\d* merged/);
   await lab.visit("sets", "Under-replicated");
   await lab.page.locator("td a").click();
   await lab.page.locator("a.replica.good").waitFor();

@@ -415,7 +415,7 @@ impl Dialler {
             let messages = tokio::select! {
                 biased;
                 messages = self.link.take(MESSAGES_PER_WRITE) => messages,
-                () = sleep(self.ask_idle()), if answers && self.lane == Lane::Vital => {
+                () = self.question_due(), if answers && self.lane == Lane::Vital => {
                     if pulse.ask(Instant::now()) {
                         buffer.clear();
                         put_frame(&mut buffer, &[]);
@@ -455,6 +455,12 @@ impl Dialler {
         }
     }
 
+    async fn question_due(&self) {
+        if timeout(self.ask_idle(), self.path.probed()).await.is_ok() {
+            sleep(super::pulse::ASK_INTERVAL).await;
+        }
+    }
+
     /// How long the connection may be idle before it asks.
     fn ask_idle(&self) -> Duration {
         if self.path.round_trips.is_full() {
@@ -481,6 +487,7 @@ impl Dialler {
                     );
                 }
                 Ok(read) if answers => {
+                    self.path.note_answer();
                     self.memory.note_report(bytes[read - 1]);
                     let now = Instant::now();
                     // On the other lanes, questions wait behind large messages.

@@ -18,11 +18,15 @@ use crate::threads::inbox::Inbox;
 /// Timeout of the clone check. If the peer's address stays silent, the new process is accepted.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(2);
 
+const PROBE_TIMEOUT: Duration = Duration::from_millis(600);
+
 pub(crate) struct Path {
     peer: ReplicaId,
     inbox: Arc<Inbox>,
     state: watch::Sender<State>,
     challenge: Notify,
+    /// Since when a probe waits for the peer's answer.
+    probe: watch::Sender<Option<tokio::time::Instant>>,
     /// Round trips measured on the vital lane.
     pub(super) round_trips: Recent,
 }
@@ -55,8 +59,34 @@ impl Path {
             inbox,
             state: watch::Sender::new(State::default()),
             challenge: Notify::new(),
+            probe: watch::Sender::new(None),
             round_trips: Recent::default(),
         }
+    }
+
+    /// Whether the peer answers. A frozen one keeps its connection, so this asks it.
+    pub(crate) async fn answers(&self) -> bool {
+        if !self.state.borrow().is_up {
+            return false;
+        }
+        let (mut since, mut probe) = (tokio::time::Instant::now(), self.probe.subscribe());
+        self.probe
+            .send_modify(|it| since = *it.get_or_insert(since));
+        tokio::time::timeout_at(
+            since + PROBE_TIMEOUT,
+            probe.wait_for(|it| *it != Some(since)),
+        )
+        .await
+        .is_ok()
+    }
+
+    /// Waits until [`answers`](Self::answers) needs a question to be sent.
+    pub(super) async fn probed(&self) {
+        drop(self.probe.subscribe().wait_for(Option::is_some).await);
+    }
+
+    pub(super) fn note_answer(&self) {
+        self.probe.send_if_modified(|it| it.take().is_some());
     }
 
     /// The vital lane has a new connection.
@@ -152,7 +182,7 @@ impl Path {
     }
 
     /// Waits until the vital lane is connected, and returns the number of its connection.
-    pub(crate) async fn up(&self) -> u64 {
+    pub(super) async fn up(&self) -> u64 {
         let mut state = self.state.subscribe();
         let up = state.wait_for(|state| state.is_up).await;
         up.expect("self holds the sender").renewals

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::sleep_until;
 
 /// Minimum time between two questions.
-const ASK_INTERVAL: Duration = Duration::from_millis(50);
+pub(super) const ASK_INTERVAL: Duration = Duration::from_millis(50);
 /// Minimum wait for an answer before doubt, however near the peer is: it may be busy.
 const DOUBT_MIN: Duration = Duration::from_millis(150);
 /// Maximum wait, however far the peer is.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use futures_util::FutureExt as _;
+use futures_util::future::join_all;
 use quorate_replica::Status;
-use quorate_types::Phase;
+use quorate_types::{Phase, ReplicaId};
 use quorate_wire::api::{ServerMember, Warning};
 use serde_json::{Value, json};
 
@@ -17,39 +17,29 @@ use crate::operation_watch::OperationHealth;
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 impl Ask {
-    /// A leader hears all members, and tells its followers which successors answer. For the others,
-    /// this server has only its own connection.
-    fn is_up(&self, status: &Status, member: &ServerMember) -> bool {
-        let id = member.id;
-        let is_connected = || {
-            self.api
-                .peers
-                .path(id)
-                .is_some_and(|it| it.up().now_or_never().is_some())
-        };
-        match status.progress.iter().find(|it| it.id == id) {
-            _ if id == status.id || Some(id) == status.leader => true,
-            Some(peer) => crate::clock::now().since(peer.heard_at) < SILENCE_MAX,
-            None if status.leader.is_some()
-                && member.voter
-                && !member.witness
-                && !member.drained =>
-            {
-                status.pace.succession.contains(&id)
-            }
-            None => is_connected(),
+    /// A leader hears all members anyway. Any other server asks them.
+    async fn is_up(&self, status: &Status, id: ReplicaId) -> bool {
+        if id == status.id || Some(id) == status.leader {
+            return true;
+        }
+        match (
+            status.progress.iter().find(|it| it.id == id),
+            self.api.peers.path(id),
+        ) {
+            (Some(peer), _) => crate::clock::now().since(peer.heard_at) < SILENCE_MAX,
+            (None, Some(path)) => path.answers().await,
+            (None, None) => false,
         }
     }
 
     /// The servers, and their quorum.
-    fn backbone(&self, status: &Status) -> (Value, Value) {
+    async fn backbone(&self, status: &Status) -> (Value, Value) {
         let configuration = self.api.membership.borrow().configuration.clone();
         let members = members::members_of(&configuration);
-        let up: BTreeSet<_> = members
+        let asked = members
             .iter()
-            .filter(|it| self.is_up(status, it))
-            .map(|it| it.id)
-            .collect();
+            .map(async |it| self.is_up(status, it.id).await.then_some(it.id));
+        let up: BTreeSet<_> = join_all(asked).await.into_iter().flatten().collect();
         let round_trips = self.api.peers.round_trips(Instant::now());
         let servers = members.iter().map(|it| {
             let role = match it {
@@ -117,7 +107,7 @@ impl Ask {
         let (state, now) = (&self.version.state, self.version.cluster_time_now());
         let status = self.api.replica_status().await?;
         let ((servers, quorum), (groups, leaderless)) =
-            (self.backbone(&status), self.group_counts());
+            (self.backbone(&status).await, self.group_counts());
         let sets = state
             .shard_health(now)
             .filter(|it| shards::may_view_set(state, &self.caller, it.0));
