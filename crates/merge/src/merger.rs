@@ -16,6 +16,7 @@ const WRITE_BYTES_MAX: usize = 16 << 20;
 const BATCH_BYTES: usize = 1 << 20;
 /// How many numbers a dry run remembers.
 const ASSUMED_MAX: usize = 100_000;
+const UNKNOWN: &str = "no rule can merge this command, or its database is not known";
 const UNFIT: &str = "its rule cannot merge this command";
 
 /// Plans a tail's writes in batches.
@@ -31,7 +32,7 @@ pub struct Merger {
     order: DivergenceOrder,
     history: Vec<DataPosition>,
     held: KeyFilter,
-    /// Keys from which the tail removes something, in a way that their rule cannot merge.
+    /// Keys that the tail changes in a way that no rule can merge.
     undone: KeyFilter,
     /// A dry run's numbers, by [`cell_of`].
     assumed: BTreeMap<u64, f64>,
@@ -66,8 +67,8 @@ impl Merger {
     /// Notes what a write undoes, such as an expired key's deletion. Merging the earlier writes
     /// without it would bring that data back for good.
     pub fn survey(&mut self, write: &Write) {
-        for change in write.changes.iter().filter(|it| it.effect == Effect::Other) {
-            let is_held = self.strategy(change, 0) == Err(UNFIT);
+        for change in &write.changes {
+            let is_held = matches!(self.strategy(change, 0), Err(UNFIT | UNKNOWN));
             if is_held && !write.is_merge && !write.position.is_in(&self.history) {
                 self.undone.insert(change);
             }
@@ -165,7 +166,7 @@ impl Merger {
 
     fn strategy(&self, change: &Change, now_ms: u64) -> Result<Strategy, &'static str> {
         if matches!(change.effect, Effect::Unknown | Effect::Everything) {
-            return Err("no rule can merge this command, or its database is not known");
+            return Err(UNKNOWN);
         }
         let rule = self.rules.find(change).ok_or("no rule matches its key")?;
         let fits = match (rule.merge, change.effect) {
@@ -267,6 +268,31 @@ mod tests {
         merger.finish(vec![Verdict::new(Outcome::Discarded, "")]);
         merger.push(write, Verdict::default(), 0);
         assert!(matches!(merger.steps()[0].plan, Plan::Hold(_)));
+    }
+
+    #[test]
+    fn any_change_that_cannot_be_merged_holds_the_earlier_ones_to_its_key() {
+        let write = |effect| {
+            Write::new(
+                DataPosition::default(),
+                vec![Change::new("stock:a".into(), effect, Vec::new())],
+            )
+        };
+        for later in [
+            Effect::Other,
+            Effect::Assign(0.0),
+            Effect::Unknown,
+            Effect::Everything,
+        ] {
+            let mut merger = Merger::new(
+                Rules::parse(RULES.as_bytes()).unwrap(),
+                DivergenceOrder::Merge,
+                Vec::new(),
+            );
+            merger.survey(&write(later));
+            merger.push(write(Effect::Add(1.0)), Verdict::default(), 0);
+            assert!(matches!(merger.steps()[0].plan, Plan::Hold(_)), "{later:?}");
+        }
     }
 
     #[test]

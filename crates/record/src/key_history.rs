@@ -106,6 +106,11 @@ impl KeyHistory {
     /// Adds the keys for which trusted ones vouch, directly or through later keys.
     pub fn extend_trust(&self, trusted: &mut BTreeMap<PublicKey, TrustedKey>) {
         let newest = self.0.iter().rposition(|it| trusted.contains_key(&it.key));
+        // The history begins at level 3, so all its keys of these servers are newer than the auditor's.
+        let replaced = trusted
+            .iter()
+            .filter(|(key, _)| self.keys().all(|it| it != **key));
+        let replaced: Vec<_> = replaced.map(|(_, it)| it.member).collect();
         for entry in &self.0 {
             let vouches = trusted.get(&entry.key).is_some_and(|it| !it.is_retired);
             let count = entry
@@ -113,7 +118,7 @@ impl KeyHistory {
                 .filter(|_| vouches)
                 .map_or(0, |it| it.count);
             for (at, Entry { member, key, .. }) in self.0.iter().enumerate().take(count as usize) {
-                let is_retired = Some(at) < newest;
+                let is_retired = Some(at) < newest && !replaced.contains(member);
                 trusted.entry(*key).or_insert(TrustedKey {
                     member: *member,
                     is_retired,

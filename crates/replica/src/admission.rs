@@ -33,6 +33,8 @@ const ROUND_TRIP: Duration = Duration::from_millis(2);
 const ROUND_TRIPS_MAX: u64 = 32;
 /// Small writes that take longer than this and three round trips shrink their window.
 const WRITE_TIME: Duration = Duration::from_millis(30);
+/// The same for bulk writes.
+const BULK_TIME: Duration = Duration::from_millis(60);
 /// A small write costs as much as this many bytes.
 const WRITE_BYTES_MIN: u64 = 1 << 10;
 /// A write of this size is bulk, and so is one that visits this many keys or groups.
@@ -100,6 +102,24 @@ pub fn next_write_window(window: u64, time: Duration, round_trip: Duration) -> u
         false => window + WRITE_BYTES_MIN / 4,
     };
     next.clamp(full / 4, full)
+}
+
+/// The capacity of [`Class::BulkWrites`] after a write of `bytes` that took `time`. The round trip
+/// alone must not set it: a narrow link would take seconds for that, and its queue would lengthen
+/// the round trip further. It grows only while others wait, since only that tests the link.
+#[must_use]
+pub fn next_bulk_window<T>(
+    queue: &FairQueue<T>,
+    bytes: u64,
+    time: Duration,
+    round_trip: Duration,
+) -> u64 {
+    let next = match time > BULK_TIME + 3 * round_trip {
+        true => queue.capacity.saturating_sub(bytes),
+        false if queue.waiting() > 0 => queue.capacity + bytes / 4,
+        false => queue.capacity,
+    };
+    next.clamp(WINDOW_BYTES, Class::BulkWrites.capacity(1, round_trip))
 }
 
 impl Cost {
@@ -224,6 +244,28 @@ impl RateBucket {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_bulk_window_fills_a_wide_link_and_not_a_narrow_one() {
+        let round_trip = Duration::from_millis(64);
+        for (bytes_per_ms, expected) in [(4_000, 0..=1 << 20), (1 << 20, 16 << 20..=16 << 20)] {
+            let mut queue = FairQueue::new(WINDOW_BYTES);
+            let user = quorate_types::Principal::new("a").unwrap();
+            queue.push(
+                Flow {
+                    user,
+                    address: None,
+                },
+                Cost::READ,
+                (),
+            );
+            for _ in 0..1_000 {
+                let time = round_trip + Duration::from_millis(queue.capacity / bytes_per_ms);
+                queue.capacity = next_bulk_window(&queue, 200_000, time, round_trip);
+            }
+            assert!(expected.contains(&queue.capacity), "{}", queue.capacity);
+        }
+    }
 
     fn at(ms: u64) -> Time {
         Time::ZERO + Duration::from_millis(ms)

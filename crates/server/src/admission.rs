@@ -21,8 +21,8 @@ use quorate_coord::State;
 use quorate_coord::kv::KvCaller;
 use quorate_replica::Refusal;
 use quorate_replica::admission::{
-    Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost, next_write_window,
-    wait_limit,
+    Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost, next_bulk_window,
+    next_write_window, wait_limit,
 };
 use quorate_types::Principal;
 use tokio::sync::oneshot;
@@ -126,11 +126,13 @@ impl Drop for Seat {
     fn drop(&mut self) {
         let mut queue = self.share.lock();
         queue.give_back(self.cost);
-        if self.class() == Class::Writes {
-            let round_trip =
-                Duration::from_micros(self.share.round_trip_us.load(Ordering::Relaxed));
-            queue.capacity = next_write_window(queue.capacity, self.since.elapsed(), round_trip);
-        }
+        let round_trip = Duration::from_micros(self.share.round_trip_us.load(Ordering::Relaxed));
+        let time = self.since.elapsed();
+        queue.capacity = match self.class() {
+            Class::Writes => next_write_window(queue.capacity, time, round_trip),
+            Class::BulkWrites => next_bulk_window(&queue, self.cost.bytes, time, round_trip),
+            _ => queue.capacity,
+        };
         self.share.dispatch(&mut queue);
     }
 }
@@ -207,16 +209,10 @@ impl Admission {
         }
     }
 
-    /// Fits the capacities to the distance between the servers.
+    /// Notes the distance between the servers, which bounds the windows of writes.
     fn resize(&self, round_trip: Duration) {
-        for (class, share) in Class::ALL.iter().zip(&self.shares) {
-            let mut queue = share.lock();
+        for share in &self.shares {
             (share.round_trip_us).store(round_trip.as_micros() as u64, Ordering::Relaxed);
-            // Each small write adjusts its own class's window.
-            if *class != Class::Writes {
-                queue.capacity = class.capacity(*PROCESSORS, round_trip);
-            }
-            share.dispatch(&mut queue);
         }
     }
 

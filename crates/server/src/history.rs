@@ -32,6 +32,7 @@ pub(crate) struct History {
     path: PathBuf,
     cluster: ClusterId,
     quota_bytes: Option<u64>,
+    compacts: bool,
     events: Mutex<Events>,
     samples: Mutex<Vec<Sample>>,
     tracker: Mutex<failovers::Tracker>,
@@ -84,6 +85,7 @@ impl History {
             path,
             cluster,
             quota_bytes: config.key_space.quota_bytes,
+            compacts: config.key_space.auto_compaction != crate::config::AutoCompaction::Off,
             events: Mutex::new(events.unwrap_or_default()),
             samples: Mutex::default(),
             tracker: Mutex::default(),
@@ -113,7 +115,7 @@ impl History {
         }
     }
 
-    /// A session's stream was open until its end, so its process had not crashed.
+    /// A session's stream stayed open while it was silent, so its process had not crashed.
     pub(crate) fn note_connected_at_end(&self, session: SessionId) {
         lock(&self.events).note_connected(session);
     }

@@ -222,3 +222,18 @@ fn agents_from_before_access_control_go_on_but_only_for_their_team() {
     });
     assert!(!has_run("n1.ran"));
 }
+
+#[test]
+fn a_password_users_session_outlasts_the_end_of_access_control() {
+    let mut teams = Teams::start();
+    teams.run("ada", "access enable").ok();
+    let _node = teams.spawn("db", "contend jobs/1 --name n1 --ttl 20s -- sleep 600");
+    teams.shows("why jobs/1", "active, n1");
+    teams.run("ada", "access disable").ok();
+    (0..3).for_each(|n| teams.0.kill_server(n));
+    (0..3).for_each(|n| teams.0.start_server(n));
+    teams.0.wait_ready();
+    // Only a node that has resumed its session can release the group.
+    teams.run("ada", "group delete jobs/1").ok();
+    teams.shows("audit group jobs/1", "the group was deleted");
+}

@@ -323,6 +323,7 @@ impl State {
                 if waiting.by == *caller {
                     return Err(Rejection::OwnChange { change: number });
                 }
+                waiting.rule = self.current_rule(&waiting);
                 self.may_approve(caller, &waiting)?;
                 waiting.approved_by.insert(caller.clone());
                 // Roles may have changed since the others approved.

@@ -6,6 +6,7 @@ use quorate_types::{
 };
 
 use super::AccessChange;
+use super::approvals::{AskedChange, WaitingChange};
 use super::permissions::{Needs, common_prefix};
 use crate::command::{Command, Envelope, RequestKey};
 use crate::operations::command::OperationCommand;
@@ -84,6 +85,16 @@ impl State {
             on,
             rules.map(|(_, rule)| rule).fold(first, strictest),
         ))
+    }
+
+    /// The rule of a waiting change. By the time of an approval, it may cut a tenure that had not
+    /// begun when it was asked for.
+    pub(super) fn current_rule(&self, waiting: &WaitingChange) -> ApprovalRule {
+        let cuts = self.has_planners()
+            && waiting.action != Action::ForcedTransfer
+            && matches!(&waiting.change, AskedChange::Command(it) if self.may_cut_tenure(it));
+        let further = self.approval_rule(Action::ForcedTransfer).filter(|_| cuts);
+        further.into_iter().fold(waiting.rule, strictest)
     }
 
     /// The actions whose effect a command has, beside the one that it is named for.

@@ -22,16 +22,21 @@ fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> Vec<Field> {
     let (mut fields, mut places) = (Vec::new(), Vec::new());
     for (number, stage) in (1..).zip(&plan.stages) {
         let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for step in &stage.steps {
+        for (place, step) in (1_u32..).zip(&stage.steps) {
             let words: Vec<_> = std::iter::once(&step.run).chain(&step.arguments).collect();
             let after = (step.after != StepCondition::Nothing)
                 .then(|| Field::new("after", &step.after).new);
-            alike.entry((words, after)).or_default().push(&step.on);
+            alike
+                .entry((words, after))
+                .or_default()
+                .push((place, &step.on));
         }
         if stage.is_final {
             fields.push(Field::new(format!("stage {number} is final"), &true));
         }
-        for (at, ((words, after), on)) in (1..).zip(alike) {
+        let has_order = alike.len() > 1;
+        for (at, ((words, after), steps)) in (1..).zip(alike) {
+            let (order, on): (Vec<_>, Vec<_>) = steps.into_iter().unzip();
             let name = format!("command {number}.{at}");
             fields.push(Field::new(&name, &words));
             fields.extend(after.map(|new| Field {
@@ -40,6 +45,7 @@ fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> Vec<Field> {
                 new,
             }));
             places.push(Field::new(format!("{name} on"), &on));
+            places.extend(has_order.then(|| Field::new(format!("{name} as steps"), &order)));
         }
     }
     [
@@ -103,7 +109,7 @@ impl State {
                 let mut fields = Vec::new();
                 for alike in groups.chunk_by(|one, other| one.1 == other.1) {
                     let chosen = Field::chosen(&alike[0].1);
-                    if !chosen.is_empty() && alike.len() < groups.len() {
+                    if !chosen.is_empty() && groups.len() > 1 {
                         fields.push(Field::new(
                             "groups",
                             &Vec::from_iter(alike.iter().map(|it| &it.0)),

@@ -25,7 +25,7 @@ import {
  * @typedef {{name: string, phase: string, leader: string | null, tenure: number, token: number,
  *   contenders: number}} Group
  * @typedef {{node: string, token: number, began_ms: number, ended_ms: number | null,
- *   cause: string | null}} Leader
+ *   cause: string | null, was_waited_out?: boolean}} Leader
  * @typedef {{reason: string, pending: string[], cluster_time_ms: number,
  *   contenders: {node: string, priority: number, verdict: string}[]}} Why
  * @typedef {{name: string, labels: Record<string, string>, admission: string, is_live: boolean,
@@ -71,7 +71,11 @@ function periodsOf(leaders, now) {
     /** @type {Period[]} */
     const periods = [{ from: leader.began_ms, to: leader.ended_ms ?? now, leader }];
     if (leader.ended_ms !== null) {
-      const cause = `${leader.node}: ${CAUSES[leader.cause ?? ""] ?? leader.cause}`;
+      // The state does not keep the moment of a revocation.
+      const wait = leader.was_waited_out
+        ? "; it did not answer, so up to a TTL at the end of its tenure was a gap too"
+        : "";
+      const cause = `${leader.node}: ${CAUSES[leader.cause ?? ""] ?? leader.cause}${wait}`;
       periods.push({ from: leader.ended_ms, to: leaders[at + 1]?.began_ms ?? now, cause });
     }
     return periods;
@@ -81,7 +85,7 @@ function periodsOf(leaders, now) {
 /** @param {Period[]} periods @param {number} now */
 function timeline(periods, now) {
   const bars = periods.map(({ from, to, leader, cause }) => {
-    const tone = leader?.ended_ms === null ? "good" : "info";
+    const tone = leader?.ended_ms === null ? (leader.cause ? "warn" : "good") : "info";
     const bar = h(
       `div.${leader ? tone : "bad"}`,
       { title: `${cause ?? leader?.node} (${duration(to - from)})` },

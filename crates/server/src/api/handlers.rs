@@ -254,6 +254,7 @@ impl Api for ServerApi {
         caller: Caller,
         request: api::GetHistory,
     ) -> Result<api::HistoryDocument, ApiError> {
+        self.state.contact.caught_up().await?;
         let report = self
             .state
             .history_report(&caller.principal, request.since_ms)?;

@@ -171,6 +171,8 @@ pub(crate) fn routes(api: &Arc<ApiState>) -> Router {
 
 async fn answer(api: Arc<ApiState>, cache: &Arc<Cache>, principal: Principal, uri: Uri) -> Answer {
     crate::witness::refusal(&api).map_or(Ok(()), Err)?;
+    // Until then its rights are those of its snapshot, which may be from before access control.
+    api.contact.caught_up().await?;
     let Query::<Parameters>(query) =
         Query::try_from_uri(&uri).map_err(|it| ApiError::invalid(it.body_text()))?;
     if query.limit.is_some_and(|it| !(1..=LIMIT_MAX).contains(&it)) {

@@ -115,7 +115,8 @@ async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &D
         Ok(Some((session, contract))) => {
             let mut stream = NodeStream::new(api, &caller, down, session, contract);
             let Err(End) = stream.serve(up).await;
-            if api.publisher.version().state.session(session.id).is_none() {
+            let was_silent = stream.kept_at.is_some_and(|it| it.elapsed() > SILENCE_MIN);
+            if was_silent || api.publisher.version().state.session(session.id).is_none() {
                 api.history.note_connected_at_end(session.id);
             }
             End
@@ -166,6 +167,9 @@ fn common_contract(
     );
     Err(ApiError::new(ApiErrorKind::NewerContract, message))
 }
+
+/// HTTP/2 closes a frozen process's connection only after this. A crash closes it sooner.
+const SILENCE_MIN: Duration = Duration::from_secs(8);
 
 type Opened = Option<(SessionKey, ContractVersion)>;
 
@@ -238,7 +242,13 @@ async fn resume(
             // It was opened before access control was turned on.
             let is_adopted =
                 version.state.is_guarded() && found.principal == crate::tls::anonymous();
-            if is_owner || is_adopted {
+            // Once authentication is off, a user with a password cannot say who it is.
+            let auth = version.state.auth();
+            let cannot_log_in = !auth.is_enabled()
+                && auth
+                    .user(found.principal.as_str())
+                    .is_some_and(|it| it.password.is_some());
+            if is_owner || is_adopted || cannot_log_in {
                 return Ok(Some(session));
             }
             Err(ApiError::new(

@@ -25,6 +25,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// An entry, and the session whose tenures it has ended.
 type Key = (LogIndex, Option<SessionId>);
 
+#[derive(Clone)]
 struct Failover {
     span: Span,
     cause: Cause,
@@ -60,6 +61,21 @@ struct Moment<'a> {
     state: &'a State,
     entry: &'a AppliedEntry,
     now: SystemTime,
+}
+
+impl Moment<'_> {
+    fn unix_ms(&self) -> u64 {
+        self.now
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default()
+            .as_millis() as u64
+    }
+
+    /// When a node's session began, or this moment if that was earlier.
+    fn opened_ms(&self, node: &NodeName) -> Option<u64> {
+        let session = self.state.session(self.state.node(node)?.session?)?;
+        Some(self.unix_ms() + session.opened_at.ms_since(self.entry.cluster_time))
+    }
 }
 
 fn leads(api: &ApiState) -> bool {
@@ -129,6 +145,15 @@ impl Tracker {
         Some(self.open.get(&self.gaps.get(group)?.failover)?.span.trace)
     }
 
+    /// The failovers that are not over, with their times so far.
+    pub(super) fn unfinished(&self) -> Vec<(Cause, Failovers)> {
+        let so_far = |mut it: Failover| {
+            it.count(it.unled, SystemTime::now());
+            (it.cause, it.led)
+        };
+        self.open.values().cloned().map(so_far).collect()
+    }
+
     /// Returns whether the node has a session that was not known.
     fn note_node(&mut self, state: &State, name: &NodeName) -> bool {
         let session = state.node(name).and_then(|it| state.session(it.session?));
@@ -159,8 +184,9 @@ impl Tracker {
                 Event::NodeChanged { node } if self.note_node(at.state, node) => {
                     let mut events = lock(&at.api.history.events);
                     if let Some(last) = events.expiries.iter_mut().rfind(|it| it.node == *node) {
-                        last.back_after_ms
-                            .get_or_insert(crate::clock::wall().0.saturating_sub(last.at_ms));
+                        last.back_after_ms = last
+                            .back_after_ms
+                            .or(at.opened_ms(node).map(|it| it.saturating_sub(last.at_ms)));
                     }
                 }
                 _ => {}
@@ -198,9 +224,9 @@ impl Tracker {
         }
         let mut events = lock(&at.api.history.events);
         let expiry = Expiry {
-            at_ms: crate::clock::wall().0,
+            at_ms: at.unix_ms(),
             was_connected: events.connected.contains(&session),
-            back_after_ms: at.state.node(&node).and_then(|it| it.session).map(|_| 0),
+            back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             session,
             node,
             ttl_ms,
@@ -337,7 +363,11 @@ pub(super) async fn follow_forever(api: Arc<ApiState>) {
             let follow = || {
                 let (version, now) = (api.publisher.version(), SystemTime::now());
                 let mut tracker = lock(&api.history.tracker);
+                let current = version.cluster_time_now();
                 for entry in &batch.applied {
+                    // A server that catches up applies old entries in quick succession.
+                    let age = Duration::from_millis(current.ms_since(entry.cluster_time));
+                    let now = if leads(&api) { now } else { now - age };
                     tracker.on_entry(&Moment {
                         api: &api,
                         state: &version.state,

@@ -21,6 +21,10 @@ pub struct Report {
     pub samples: Vec<Sample>,
     /// The key space's quota.
     pub quota_bytes: Option<u64>,
+    /// Whether it compacts the key space by itself.
+    pub compacts: bool,
+    /// Whether the quota's alarm refuses puts.
+    pub is_full: bool,
     /// The limit of its cgroup.
     pub memory_limit_bytes: Option<u64>,
     /// The least election timeout of its configuration.
@@ -157,6 +161,14 @@ impl ApiState {
             Some(""),
         )?;
         let mut events = lock(&self.history.events).clone();
+        for (cause, open) in lock(&self.history.tracker).unfinished() {
+            events
+                .this_hour()
+                .failovers
+                .entry(cause)
+                .or_default()
+                .add(open);
+        }
         events
             .hours
             .retain(|it| it.at_ms.saturating_add(HOUR_MS) > since_ms);
@@ -170,6 +182,12 @@ impl ApiState {
             events,
             samples,
             quota_bytes: self.history.quota_bytes,
+            compacts: self.history.compacts,
+            is_full: self
+                .publisher
+                .version()
+                .state
+                .is_alarmed(quorate_coord::AlarmKind::NoSpace),
             memory_limit_bytes: crate::admission::memory::cgroup_limit(),
             detection_min_ms: self.timing.detection_min.as_millis() as u64,
             ttl_ms_min_safe: self.ttl_ms_min_safe,

@@ -14,12 +14,23 @@ pub(super) fn delete_expired(
     young: WallTime,
 ) -> Result<(), StorageError> {
     let firsts = reader.folder.firsts();
-    for two in firsts
-        .windows(2)
-        .take_while(|it| it[1] <= until && reader.is_older(it[1], young))
+    let mut expired = 0;
+    for (at, first) in firsts
+        .iter()
+        .enumerate()
+        .skip(1)
+        .take_while(|it| young.0 > 0 && *it.1 <= until)
     {
+        // A damaged item has no time, so the next file decides.
+        if reader.is_older(*first, young) {
+            expired = at;
+        } else if !reader.read(*first, 1).is_empty() {
+            break;
+        }
+    }
+    for first in &firsts[..expired] {
         reader.folder.sync_hashes()?;
-        reader.folder.delete(two[0])?;
+        reader.folder.delete(*first)?;
     }
     Ok(())
 }

@@ -86,7 +86,9 @@ local function run_check(edits)
     }
   end
   select_db(edits[1].db)
-  local has_run, result = pcall(check, changes, { call = read_only })
+  -- Valkey's scripts know `redis` as `server` too.
+  local has_run, result = pcall(check, changes, { call = read_only }, { call = read_only })
+  selected = nil
   if has_run and (result == nil or result == true) then return nil end
   local reason = type(result) == 'table' and result.err or result ~= '' and result or 'the check refuses it'
   -- The agent's decoder limits the asterisks in a reply.

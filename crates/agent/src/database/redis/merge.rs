@@ -95,7 +95,9 @@ impl Service for RedisService {
         scope.fork.take_if(|fork| !fork.is_in(&primary.history));
         // The check comes first, so that errors have its own line numbers.
         let script = match self.config.read_check()? {
-            Some(check) => format!("local function check(changes, redis) {check}\nend\n{SCRIPT}"),
+            Some(check) => {
+                format!("local function check(changes, redis, server, _G) {check}\nend\n{SCRIPT}")
+            }
             None => format!("local check\n{SCRIPT}"),
         };
         let opened = in_time(Connection::open(&primary.address, &self.config.login())).await;

@@ -45,6 +45,13 @@ impl Source {
                     "the server has restarted, or is not parked",
                 ));
             }
+            // Otherwise Valkey sends Redis' format, and fails on data that this cannot hold.
+            let version = info.text("valkey_version");
+            if !version.is_empty() {
+                replica
+                    .call_all(&[&["REPLCONF", "version", version]])
+                    .await?;
+            }
             let fork = tail.range.fork;
             let has_range = fork.token > FencingToken::ZERO && !tail.has_gap;
             let start = backlog_start(&info).filter(|it| has_range && *it <= fork.offset);

@@ -69,18 +69,37 @@ fn forecast(
 }
 
 fn quota(report: &Report) -> Option<Advice> {
-    let (when, evidence) = forecast(
+    let limit = report.quota_bytes?;
+    let found = forecast(
         &report.samples,
         |it| it.key_space_bytes,
-        report.quota_bytes?,
+        limit,
         QUOTA_SPAN_MS_MIN,
-    )?;
+    );
+    let alarm = report
+        .is_full
+        .then(|| ("has run out".into(), "the alarm NOSPACE is on".into()));
+    let (when, evidence) = alarm.or(found)?;
+    let (effect, command) = match report {
+        Report { is_full: true, .. } => (
+            "puts work again if old values have filled it; see docs/guides/key-space.md",
+            "quorate kv compact REVISION --physical && etcdctl alarm disarm".into(),
+        ),
+        Report { compacts: true, .. } => (
+            "automatic compaction is on; unless it frees enough in time, twice the quota or a shorter retention makes room",
+            format!("quorate server --quota-backend-bytes {} ...", limit.saturating_mul(2)),
+        ),
+        _ => (
+            "compaction frees overwritten and deleted values; watchers that lag further must read anew",
+            "quorate server --auto-compaction-retention 5m ...   # at once: quorate kv compact REVISION".into(),
+        ),
+    };
     Some(Advice {
         code: "quota_runs_out",
-        problem: format!("the key space's quota {when}; then all puts are refused"),
+        problem: format!("the key space's quota {when}, which stops all puts"),
         evidence,
-        effect: "compaction frees overwritten and deleted values; if live keys fill the quota, raise --quota-backend-bytes".into(),
-        command: "quorate server --auto-compaction-mode revision --auto-compaction-retention 1000 ...   # at once: quorate kv compact REVISION".into(),
+        effect: effect.into(),
+        command,
     })
 }
 

@@ -110,7 +110,9 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
     let costly = expiries.iter().filter(|it| it.groups > 0).count();
     let is_needless = count >= KEEP_ALIVES_MIN
         && better * 3 <= ttl_ms
-        && expiries.iter().all(|it| pause_ms(it).is_none());
+        && expiries
+            .iter()
+            .all(|it| !(it.was_connected && it.back_after_ms.is_some()));
     (is_needless && costly >= EVENTS_MIN).then(|| Advice {
         code: "ttl_too_long",
         problem: format!("the TTL of {} is needlessly long for {}", time(ttl_ms), names(expiries)),
@@ -134,8 +136,22 @@ fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
         code: "node_flaps",
         problem: format!("node {node} is flapping: it crashes or loses its network, and returns"),
         evidence: format!("its session expired {} times in the last hour, which cost {groups} failovers", recent.len()),
-        effect: "it is not elected until you have repaired and uncordoned it; its groups need other contenders".into(),
+        effect: "it is not elected until you have repaired and uncordoned it; run this while it is up, and only if its groups have other contenders".into(),
         command: format!("quorate node drain -- '{}'", node.as_str().replace('\'', r"'\''")),
+    })
+}
+
+/// Draining several nodes could leave no contender, and their cause is probably a common one.
+fn one_for_all(mut flapping: Vec<Advice>) -> Option<Advice> {
+    let one = flapping.pop()?;
+    if flapping.is_empty() {
+        return Some(one);
+    }
+    Some(Advice {
+        problem: format!("{}; so do {} more", one.problem, flapping.len()),
+        effect: "look for a common cause, such as a release or a network; draining them all could leave groups without a leader".into(),
+        command: "quorate audit all --since 1h".into(),
+        ..one
     })
 }
 
@@ -176,7 +192,12 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
                 .iter()
                 .filter_map(|(ttl, it)| too_long(*ttl, it, reports)),
         );
-        advice.extend(by_node.values().filter_map(|it| flapping(it, now_ms)));
+        advice.extend(one_for_all(
+            by_node
+                .values()
+                .filter_map(|it| flapping(it, now_ms))
+                .collect(),
+        ));
     }
     advice
 }

@@ -61,8 +61,8 @@ impl WatchArgs {
                     _ => describe(state),
                 },
                 (Change::Deleted(state), false) => format!("{} deleted", state.name),
-                (Change::Resync(reason), false) => {
-                    format!("-- fell behind ({reason}); the current state follows")
+                (Change::Resync(_), false) => {
+                    "-- fell behind, or lost its server; the current state follows".to_owned()
                 }
                 (Change::Group { state, .. }, true) => serde_json::to_string(&Line::Group(state))?,
                 (Change::Deleted(state), true) => serde_json::to_string(&Line::Deleted(state))?,
