@@ -108,6 +108,9 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
+            # Nodes that reconnect to a cut-off server wait there, so it must leave the Service soon.
+            periodSeconds: 1
+            failureThreshold: 2
             timeoutSeconds: 3
           resources:
             requests: {cpu: 500m, memory: 512Mi}

@@ -310,7 +310,7 @@ impl Kv {
     pub async fn keep_lease(&self, id: i64) -> Result<Option<i64>, Error> {
         let what = format!("keep lease {id:x} alive");
         let answer = self
-            .read(&what, 0, |channel, meta| {
+            .renew(&what, |channel, meta| {
                 let once = tokio_stream::once(etcdserverpb::LeaseKeepAliveRequest { id });
                 let request = meta.request(once);
                 async move {

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use quorate_types::{LogIndex, ReplicaId, Term, Time};
 
-use crate::progress::Sending;
+use crate::log::Log;
+use crate::progress::{Progress, Sending};
 use crate::{
     AppendOutcome, Consensus, Echo, Entry, LogPosition, Message, Output, Payload, RoundId,
 };
@@ -18,6 +19,24 @@ const COMMIT_TOLD_EVERY: Duration = Duration::from_millis(1);
 /// Shorter if everything is committed: a client may send its next write only after it has learned
 /// of this commit.
 const LAST_COMMIT_TOLD_EVERY: Duration = Duration::from_micros(250);
+
+/// What the oldest unanswered append may take on a link of 1 MB/s. Heartbeats overtake it, and
+/// copies sent by their round trip would fill a narrow link for good.
+fn transfer_time<C: Payload>(log: &Log<C>, progress: &Progress, bytes_max: usize) -> Duration {
+    let from = match progress.sending {
+        Sending::Replicate(_) => progress.matched.next(),
+        _ => progress.next,
+    };
+    if from <= log.base().index || from > log.last().index {
+        return Duration::ZERO;
+    }
+    let bytes: usize = log
+        .batch(from, bytes_max)
+        .iter()
+        .map(Entry::size_bytes)
+        .sum();
+    Duration::from_millis(64 * (bytes >> 16) as u64)
+}
 
 impl<C: Payload> Consensus<C> {
     /// Sends `peer` the entries that it lacks, as far as its window allows.
@@ -196,7 +215,8 @@ impl<C: Payload> Consensus<C> {
         // verified less than it once acknowledged, and needs an append to learn the commit index.
         let is_behind = last < progress.matched;
         if (progress.is_awaiting() || is_behind)
-            && now.since(progress.waiting_since) >= resend_after
+            && let Some(overdue) = now.since(progress.waiting_since).checked_sub(resend_after)
+            && overdue >= transfer_time(&self.log, progress, self.config.append_bytes_max)
         {
             progress.waiting_since = now;
             if matches!(progress.sending, Sending::Snapshot { .. }) {

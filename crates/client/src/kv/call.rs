@@ -17,6 +17,9 @@ use crate::error::Error;
 /// Time for a read at one server; half of the call's timeout, if that is longer.
 const READ_ATTEMPT_MIN: Duration = Duration::from_secs(2);
 
+/// The same for a keep-alive. Both grow with each round through all servers.
+const RENEW_ATTEMPT: Duration = Duration::from_millis(700);
+
 /// Metadata of a read: the oldest revision that it accepts. Only Quorate's servers know it.
 const MIN_REVISION_KEY: &str = "quorate-min-revision";
 
@@ -60,6 +63,20 @@ impl Kv {
             .map_err(|attempt| attempt.of_read(what))
     }
 
+    /// Like [`read`](Self::read), but it leaves a silent server before a short lease can end.
+    pub(super) async fn renew<T, Fut>(
+        &self,
+        what: &str,
+        call: impl Fn(Channel, Meta) -> Fut,
+    ) -> Result<T, Error>
+    where
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.attempts(RENEW_ATTEMPT, 0, true, call)
+            .await
+            .map_err(|attempt| attempt.of_read(what))
+    }
+
     /// Sends a write to the next server only if it was definitely refused, or never sent.
     pub(super) async fn write<T, Fut>(
         &self,
@@ -96,7 +113,8 @@ impl Kv {
             let is_there = is_read || self.client.answers(at, left).await;
             let began = Instant::now();
             let left = deadline.left(began);
-            let timeout = left.min(patience);
+            let timeout =
+                left.min(patience.saturating_mul(1 + (tried / self.client.server_count()) as u32));
             let attempt = async {
                 if !is_there || left.is_zero() {
                     return Err(Attempt::unreached(address));

@@ -29,15 +29,19 @@ pub(crate) struct Calls {
 
 /// Whether a command may release a lock. Refusing that would block other users.
 fn releases(command: &Command, state: &State) -> bool {
+    let deletes_leased = |op: &KvOp| {
+        matches!(op, KvOp::DeleteRange(it) if it.range.range_end.is_empty()
+            && state.kv().get(it.range.key.as_bytes()).is_some_and(|it| it.lease != 0))
+    };
     match command {
         Command::RevokeLease { .. } => true,
+        // An election's `Resign`.
         Command::Kv {
-            op: KvOp::DeleteRange(delete),
-            ..
+            op: KvOp::Txn(txn), ..
         } => {
-            let found = state.kv().get(delete.range.key.as_bytes());
-            delete.range.range_end.is_empty() && found.is_some_and(|it| it.lease != 0)
+            matches!((&txn.compare[..], &txn.success[..], &txn.failure[..]), ([_], [op], []) if deletes_leased(op))
         }
+        Command::Kv { op, .. } => deletes_leased(op),
         _ => false,
     }
 }
