@@ -80,6 +80,6 @@ pub trait ReplicaStorage: Send + Sync + 'static {
     /// Deletes a copy, if it exists.
     ///
     /// # Errors
-    /// If the disk fails.
+    /// If the disk fails, or its tail cannot be saved. The host tries again every ten seconds.
     fn delete(&self, shard: &ShardKey) -> io::Result<()>;
 }

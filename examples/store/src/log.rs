@@ -417,7 +417,8 @@ mod tests {
         giver.store_confirmed(Revision(9)).unwrap();
         assert!(giver.own_tenure().is_none());
         giver.put("a", "1", vec![]).unwrap();
-        assert!(giver.own_tenure().is_some());
+        giver.begin(FencingToken(8)).unwrap();
+        assert_eq!(giver.own_tenure().unwrap().fork, at(0, 0));
     }
 
     #[test]

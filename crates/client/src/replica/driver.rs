@@ -45,6 +45,8 @@ pub(super) struct Driver<S: ReplicaStorage> {
     givers: BTreeMap<GroupName, GroupName>,
     /// The handovers under way, with their deadlines.
     handovers: BTreeMap<GroupName, (Leadership, Instant)>,
+    /// The copies whose deletion has failed.
+    undeleted: BTreeSet<ShardKey>,
     progress_at: Instant,
     is_leaving: bool,
 }
@@ -79,6 +81,7 @@ impl<S: ReplicaStorage> Driver<S> {
             handovers: BTreeMap::new(),
             progress_at: Instant::now() + PROGRESS_INTERVAL,
             is_leaving: false,
+            undeleted: BTreeSet::new(),
         }
     }
 
@@ -193,15 +196,26 @@ impl<S: ReplicaStorage> Driver<S> {
                 }
                 let replica = self.hosting.write().by_key.remove(&shard);
                 replica.iter().for_each(|it| close(it));
-                self.hosting.storage.delete(&shard)?;
-                self.report(ReplicaReport::Deleted { shard });
+                self.delete(shard);
                 Ok(())
             }
             _ => Ok(()),
         }
     }
 
+    /// A copy that cannot be deleted yet must not stop the node's other shards.
+    fn delete(&mut self, shard: ShardKey) {
+        match self.hosting.storage.delete(&shard) {
+            Ok(()) => self.report(ReplicaReport::Deleted { shard }),
+            Err(error) => {
+                tracing::warn!(shard = %shard.name, %error, "cannot delete a copy; trying again");
+                self.undeleted.insert(shard);
+            }
+        }
+    }
+
     fn assign(&mut self, assignment: Assignment) -> io::Result<()> {
+        self.undeleted.remove(&assignment.shard);
         let (shard, slots) = (assignment.shard.clone(), assignment.slots);
         let known = self.hosting.read().by_key.get(&shard).cloned();
         let replica = match &known {
@@ -278,6 +292,9 @@ impl<S: ReplicaStorage> Driver<S> {
         self.dirty.extend(self.givers.values().cloned());
         if Instant::now() >= self.progress_at {
             self.progress_at = Instant::now() + PROGRESS_INTERVAL;
+            for shard in std::mem::take(&mut self.undeleted) {
+                self.delete(shard);
+            }
             self.dirty.extend(self.assigned.keys().cloned());
             for replica in self.assigned.values() {
                 let progress = replica.lock().core.take_progress();

@@ -27,11 +27,16 @@ impl Log {
             .unwrap_or_default()
     }
 
+    /// The first of the tenures that this copy has led in a row, if its last entry is of one.
+    fn led_since(&self) -> Option<FencingToken> {
+        let text = std::fs::read(self.path.with_extension("led")).ok()?;
+        let [first, last] = serde_json::from_slice::<[FencingToken; 2]>(&text).ok()?;
+        (first..=last).contains(&self.end().token).then_some(first)
+    }
+
     pub(super) fn note_led(&self, token: FencingToken) -> io::Result<()> {
-        replace_file(
-            &self.path.with_extension("led"),
-            token.to_string().as_bytes(),
-        )
+        let text = serde_json::to_vec(&[self.led_since().unwrap_or(token), token])?;
+        replace_file(&self.path.with_extension("led"), &text)
     }
 
     /// Notes how far this log went when a split or merge of this version copied its keys.
@@ -47,15 +52,12 @@ impl Log {
             .is_ok_and(|(version, end)| version == self.confirmed && end == self.end())
     }
 
-    /// The last tenure, if this copy led it. It has met no successor since, so the fork may be
-    /// anywhere in that. A merge supersedes the writes that have survived.
+    /// The last tenures, if this copy led them. It has met no successor since, so the fork may be
+    /// anywhere in those. A merge supersedes the writes that have survived.
     pub(crate) fn own_tenure(&self) -> Option<TailRange> {
-        let (led, end) = (
-            std::fs::read_to_string(self.path.with_extension("led")).ok()?,
-            self.end(),
-        );
-        let fork = self.last_until(DataPosition { offset: 0, ..end });
-        (led == end.token.to_string() && !self.has_given_all()).then_some(TailRange {
+        let (token, end) = (self.led_since()?, self.end());
+        let fork = self.last_until(DataPosition { token, offset: 0 });
+        (!self.has_given_all()).then_some(TailRange {
             fork,
             end,
             successor: FencingToken::ZERO,
