@@ -206,7 +206,7 @@ pub(crate) fn sentence(message: &M) -> String {
         M::Transfer { group, to, mode } => {
             let how = match mode {
                 TransferMode::Handover => "hand group",
-                TransferMode::Force => "take group",
+                TransferMode::Force => "forcibly take group",
             };
             match to {
                 Some(node) => format!("{how} {group:?} over to node {node:?}"),

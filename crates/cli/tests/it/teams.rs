@@ -237,3 +237,35 @@ fn a_password_users_session_outlasts_the_end_of_access_control() {
     teams.run("ada", "group delete jobs/1").ok();
     teams.shows("audit group jobs/1", "the group was deleted");
 }
+
+#[test]
+fn an_approval_counts_the_tenure_and_the_outage_that_came_meanwhile() {
+    let mut teams = Teams::start();
+    teams.run("ada", "access enable").ok();
+    teams
+        .run("ada", "access require delete-group --approvals 1")
+        .ok();
+    teams
+        .run(
+            "ada",
+            "access require forced-transfer --approvals 2 --within 5s",
+        )
+        .ok();
+    assert_ne!(teams.run("otto", "group delete jobs/1").code, 0);
+    let _node = teams.spawn("db", "contend jobs/1 --name n1 --ttl 20s -- sleep 600");
+    teams.shows("why jobs/1", "active, n1");
+    teams.run("ann", "approvals approve 1").ok();
+    teams.shows("approvals list", "jobs/1");
+    assert!(
+        teams
+            .run("ada", "group delete jobs/1")
+            .err
+            .contains("approv")
+    );
+    (0..3).for_each(|n| teams.0.kill_server(n));
+    // The outage must outlast the rule's time.
+    std::thread::sleep(std::time::Duration::from_secs(6));
+    (0..3).for_each(|n| teams.0.start_server(n));
+    teams.shows("why jobs/1", "active, n1");
+    assert_ne!(teams.run("ann", "approvals approve 2").code, 0);
+}

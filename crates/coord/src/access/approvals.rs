@@ -246,8 +246,14 @@ impl State {
             }
         };
         let now = self.cluster_time;
+        let lapsed = self
+            .waiting_changes(now)
+            .filter(|(_, it)| self.has_lapsed(it, envelope.wall));
+        let lapsed: BTreeSet<_> = lapsed.map(|(number, _)| number).collect();
         let store = Arc::make_mut(&mut self.access.approvals);
-        store.waiting.retain(|_, waiting| waiting.until > now);
+        store
+            .waiting
+            .retain(|number, it| it.until > now && !lapsed.contains(number));
         let by = envelope.principal.clone();
         let mut same = store.waiting.iter();
         let same = same.find(|(_, waiting)| waiting.by == by && waiting.change == change);
@@ -285,6 +291,15 @@ impl State {
         })
     }
 
+    /// Whether a change can no longer be approved, from feature level 3 on. Cluster time skips
+    /// outages, so the wall clock counts too.
+    #[must_use]
+    pub fn has_lapsed(&self, waiting: &WaitingChange, now: WallTime) -> bool {
+        let waited_ms = now.0.saturating_sub(waiting.asked_at.0);
+        let is_overdue = waiting.asked_at.0 > 0 && waited_ms > waiting.rule.within_ms;
+        self.has_planners() && (is_overdue || self.may_take_new_host(waiting))
+    }
+
     /// Whether a user may approve a change that another one asked for.
     fn may_approve(&self, user: &Principal, waiting: &WaitingChange) -> Result<(), Rejection> {
         let on = Some(waiting.on.as_str());
@@ -316,6 +331,7 @@ impl State {
         let waiting = self.access.approvals.waiting.get(&number);
         let waiting = waiting.filter(|waiting| waiting.until > self.cluster_time);
         let mut waiting = waiting
+            .filter(|it| !self.has_lapsed(it, envelope.wall))
             .ok_or(Rejection::UnknownChange { change: number })?
             .clone();
         match decision {

@@ -94,7 +94,38 @@ impl State {
             && waiting.action != Action::ForcedTransfer
             && matches!(&waiting.change, AskedChange::Command(it) if self.may_cut_tenure(it));
         let further = self.approval_rule(Action::ForcedTransfer).filter(|_| cuts);
-        further.into_iter().fold(waiting.rule, strictest)
+        ApprovalRule {
+            within_ms: waiting.rule.within_ms,
+            ..further.into_iter().fold(waiting.rule, strictest)
+        }
+    }
+
+    /// Whether a change adds replicas to a set that has got a spare host since. A database there
+    /// would lose its data, and nobody has approved that.
+    pub(super) fn may_take_new_host(&self, waiting: &WaitingChange) -> bool {
+        let AskedChange::Command(command) = &waiting.change else {
+            return false;
+        };
+        let Command::SteerShards {
+            order: ShardOrder::Change { set, spec },
+        } = &**command
+        else {
+            return false;
+        };
+        let is_new = |node| {
+            let session = self.node(node).and_then(|it| self.session(it.session?));
+            session.is_some_and(|it| it.opened_at.plus_ms(waiting.rule.within_ms) > waiting.until)
+        };
+        let is_spare = |node| {
+            !self
+                .shards()
+                .any(|(_, it)| it.set == *set && it.wanted().any(|it| it == node))
+        };
+        self.shard_sets()
+            .any(|(name, it)| name == set && it.spec.replicas < spec.replicas)
+            && self.shard_hosts().any(|(node, it)| {
+                it.sets.contains(set) && !it.is_drained && is_new(node) && is_spare(node)
+            })
     }
 
     /// The actions whose effect a command has, beside the one that it is named for.

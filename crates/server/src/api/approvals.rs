@@ -103,7 +103,9 @@ impl ApiState {
             bytes += what.len();
             what
         };
-        let waiting = state.waiting_changes(now);
+        let waiting = state
+            .waiting_changes(now)
+            .filter(|it| !state.has_lapsed(it.1, crate::clock::wall()));
         let waiting = waiting.filter(|(_, change)| {
             change.by == caller.principal || may_view(state, &caller.principal, &change.on)
         });

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_coord as coord;
 use quorate_replica::{Refusal, Request, Response};
-use quorate_types::{GroupName, SessionKey};
+use quorate_types::{Action, GroupName, SessionKey};
 use quorate_wire::api::{
     self, ApiError, ApiErrorKind, Caller, Freshness, Phase, ProveTenure, SignedProof,
 };
@@ -68,7 +68,15 @@ impl ApiState {
         let state = &version.state;
         self.check_key(state)?;
         let (session, mut proof) = proven(state, request, issuer(self.cluster))?;
-        if state.allow_session(&caller.principal, session).is_err() {
+        let is_stranger = state.is_ownerless(session)
+            && state
+                .allow(
+                    &caller.principal,
+                    Action::Contend,
+                    Some(request.group.as_str()),
+                )
+                .is_err();
+        if is_stranger || state.allow_session(&caller.principal, session).is_err() {
             let message = format!(
                 "only who leads group {:?} and operators of the whole cluster get a proof, and {:?} is neither",
                 request.group, caller.principal
@@ -133,7 +141,7 @@ impl ApiState {
         request: api::ListKeys,
     ) -> Result<ProofKeys, ApiError> {
         let version = self.version_at(request.0).await?;
-        access::allow(&version.state, &caller.principal, api::Action::View, None)?;
+        access::allow(&version.state, &caller.principal, Action::View, None)?;
         Ok(self.proof_keys(&version.state))
     }
 }
