@@ -110,9 +110,12 @@ impl AdviseArgs {
     }
 
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let (reports, missing) = self.gather(context).await?;
-        let current = context.client()?.list_nodes().await?.nodes;
-        let mut advice = nodes::advise(&reports, &current, missing.is_empty());
+        let (reports, mut missing) = self.gather(context).await?;
+        let mut advice = Vec::new();
+        match context.client()?.list_nodes().await {
+            Ok(list) => advice = nodes::advise(&reports, &list.nodes, missing.is_empty()),
+            Err(error) => missing.push(format!("a quorum: {error}")),
+        }
         advice.extend(servers::advise(&reports));
         advice.extend(growth::advise(&reports));
         let asked = std::time::UNIX_EPOCH + Duration::from_millis(self.since.0);

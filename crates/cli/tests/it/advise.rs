@@ -156,7 +156,7 @@ fn a_leader_that_pauses_needs_a_longer_election_timeout() {
     cluster.flags = timeout
         .split(' ')
         .skip(2)
-        .take(2)
+        .take(4)
         .map(str::to_owned)
         .collect();
     for n in 0..3 {

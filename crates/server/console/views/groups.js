@@ -126,7 +126,11 @@ export function group({ group: { name, phase, contenders: total }, why, leaders 
       "Leaders",
       periods.length > 0 && timeline(periods, now),
       history,
-      link("Earlier ones are in the audit log", "audit", { group: name }),
+      link(
+        "The audit log has earlier ones, and the time that a change of servers skips here",
+        "audit",
+        { group: name },
+      ),
     ),
     card(
       total > why.contenders.length

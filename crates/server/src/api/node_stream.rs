@@ -115,10 +115,7 @@ async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &D
         Ok(Some((session, contract))) => {
             let mut stream = NodeStream::new(api, &caller, down, session, contract);
             let Err(End) = stream.serve(up).await;
-            let was_silent = stream.kept_at.is_some_and(|it| it.elapsed() > SILENCE_MIN);
-            if was_silent || api.publisher.version().state.session(session.id).is_none() {
-                api.history.note_connected_at_end(session.id);
-            }
+            stream.note_end();
             End
         }
         Ok(None) => {
@@ -373,6 +370,21 @@ impl<'a> NodeStream<'a> {
             self.batch = None;
             self.api.metrics.watch_resyncs.increment(1);
         }
+    }
+
+    /// Tells the history if the node was silent with its connection open.
+    fn note_end(&self) {
+        let (id, history) = (self.cursor.session().id, &self.api.history);
+        let silence = self
+            .kept_at
+            .map(|it| it.elapsed())
+            .filter(|it| *it > SILENCE_MIN);
+        match (self.api.publisher.version().state.session(id), silence) {
+            (Some(_), None) => return,
+            (Some(session), Some(silence)) => history.note_keep_alive(session.ttl_ms, silence),
+            (None, _) => {}
+        }
+        history.note_connected_at_end(id);
     }
 
     /// Ends the stream of a session that has ended, after sending the waiting answers.

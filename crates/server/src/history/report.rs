@@ -29,6 +29,8 @@ pub struct Report {
     pub memory_limit_bytes: Option<u64>,
     /// The least election timeout of its configuration.
     pub detection_min_ms: u64,
+    /// The least and the most that its other settings allow for that.
+    pub detection_allowed_ms: [u64; 2],
     /// The least TTL that outlasts an election of the servers.
     pub ttl_ms_min_safe: u64,
     /// The syncs of its log since its start: how many took at most so many microseconds.
@@ -190,6 +192,8 @@ impl ApiState {
                 .is_alarmed(quorate_coord::AlarmKind::NoSpace),
             memory_limit_bytes: crate::admission::memory::cgroup_limit(),
             detection_min_ms: self.timing.detection_min.as_millis() as u64,
+            detection_allowed_ms: [3 * self.timing.heartbeat_min, self.timing.detection_max]
+                .map(|it| it.as_millis() as u64),
             ttl_ms_min_safe: self.ttl_ms_min_safe,
             syncs: sync_buckets(&self.metrics.render()),
             vital_regions: self.vital_regions(),

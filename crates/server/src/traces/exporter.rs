@@ -73,6 +73,11 @@ pub(super) fn start(
             "the endpoint must begin with http://; for TLS, run a collector on this host".into(),
         );
     }
+    // The SDK would silently sample every call.
+    let is_ratio = |text: String| text.parse().is_ok_and(|it: f64| (0.0..=1.0).contains(&it));
+    if !variable("OTEL_TRACES_SAMPLER_ARG").is_none_or(is_ratio) {
+        return Err("OTEL_TRACES_SAMPLER_ARG must be a number from 0 to 1, such as 0.01".into());
+    }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;

@@ -73,7 +73,9 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
         .filter_map(|it| pause_ms(it))
         .map(ttl_for)
         .collect();
-    let better = covering(needed.clone())?;
+    // One incident ends many sessions, and may never recur.
+    let recurs = expiries.last()?.at_ms - expiries.first()?.at_ms > ttl_ms;
+    let better = covering(needed.clone()).filter(|_| recurs)?;
     let avoided = needed.iter().filter(|it| **it <= better).count();
     Some(Advice {
         code: "ttl_too_short",

@@ -12,8 +12,16 @@ const SYNCS_MIN: u64 = 50;
 /// A disk is slow if this percentage of its syncs takes more than so many microseconds.
 const SLOW_SYNCS: [(u64, u64); 2] = [(50, 10_000), (5, 100_000)];
 
-fn set_timeout(ms: u64) -> String {
-    format!("quorate server --detection-min-ms {ms} ...   # restart all servers, one at a time")
+/// With the other settings that would keep a server from starting.
+fn set_timeout(ms: u64, reports: &[Report]) -> String {
+    let further = reports.iter().find_map(|it| match it.detection_allowed_ms {
+        [min, _] if ms < min => Some(format!(" --heartbeat-min-ms {}", ms / 10)),
+        [_, max] => (ms > max).then(|| format!(" --detection-max-ms {ms}")),
+    });
+    let further = further.unwrap_or_default();
+    format!(
+        "quorate server --detection-min-ms {ms}{further} ...   # restart all servers, one at a time"
+    )
 }
 
 fn timeout_for(silent_ms: u64) -> u64 {
@@ -50,7 +58,7 @@ fn timeout_too_short(reports: &[Report]) -> Option<Advice> {
             brief.iter().filter(|it| **it < better).count(),
             time(better * 5 / 2)
         ),
-        command: set_timeout(better),
+        command: set_timeout(better, reports),
     })
 }
 
@@ -72,7 +80,7 @@ fn timeout_too_long(reports: &[Report]) -> Option<Advice> {
         problem: format!("the servers' election timeout of {} is needlessly long", time(current)),
         evidence: format!("no leader paused for more than {} in {}", time(worst), time(observed * 1_000)),
         effect: format!("a leader that hangs is replaced up to {} sooner; slow links raise the timeout by themselves", time(current - better)),
-        command: set_timeout(better),
+        command: set_timeout(better, reports),
     })
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_coord::Shard;
 use quorate_types::{GroupName, OperationNumber, ReplicaStatus};
 use quorate_wire::api::{ApiError, ApiErrorKind, ListChanges, ListDivergences, ListOperations};
 use serde_json::{Value, json};
@@ -13,6 +14,18 @@ use crate::api::shards;
 const DATABASE_LABEL: &str = "quorate/first-primary";
 
 impl Ask {
+    /// The shards after the cursor, by name. The state has them in the order of their creation.
+    fn later_shards(
+        &self,
+        is_wanted: impl Fn(&Shard) -> bool,
+    ) -> impl Iterator<Item = (&GroupName, &Shard)> {
+        let all = self.version.state.shards();
+        BTreeMap::from_iter(
+            all.filter(|(name, it)| is_wanted(it) && *name.as_str() > *self.query.after),
+        )
+        .into_iter()
+    }
+
     pub(super) fn sets(&self) -> Value {
         let state = &self.version.state;
         let health: BTreeMap<_, _> = state
@@ -53,9 +66,7 @@ impl Ask {
                 "is_away": it.away_since.is_some(), "is_drained": it.is_drained,
             })
         });
-        let found = state
-            .shards()
-            .filter(|(name, it)| it.set == set && *name.as_str() > *self.query.after);
+        let found = self.later_shards(|it| it.set == set);
         let views = found
             .map(|(name, it)| (name, shards::view(state, name, it)))
             .filter(|(_, it)| {
@@ -74,10 +85,8 @@ impl Ask {
 
     pub(super) fn databases(&self) -> Value {
         let state = &self.version.state;
-        let later = state
-            .shards()
-            .filter(|(name, _)| *name.as_str() > *self.query.after);
-        self.page(later.filter(|it| it.1.slots.from == 0).filter_map(|(name, shard)| {
+        let firsts = self.later_shards(|it| it.slots.from == 0);
+        self.page(firsts.filter_map(|(name, shard)| {
             let reported = self.api.lags.of(name);
             let is_database = reported.is_some() || state.group(name)?.spec.prefer.iter().any(|it| it.0 == DATABASE_LABEL);
             let replicas = shards::view(state, name, shard).replicas;
