@@ -16,7 +16,8 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use quorate_text::{Message, Quantity};
 use quorate_types::{
-    AccessGrant, AccessRole, Action, ApprovalRule, NAME_BYTES_MAX, Principal, SessionKey,
+    AccessGrant, AccessRole, Action, ApprovalRule, ChangeNumber, NAME_BYTES_MAX, Principal,
+    SessionKey,
 };
 use serde::{Deserialize, Serialize};
 
@@ -113,6 +114,9 @@ pub(crate) struct AccessStore {
     /// Stored apart, with the parts of level 3.
     #[serde(skip)]
     owners: owners::Owners,
+    /// The last change asked for before level 3. Stored with `owners`.
+    #[serde(skip)]
+    last_level2_change: ChangeNumber,
 }
 
 impl AccessStore {

@@ -140,6 +140,7 @@ impl State {
         self.note_feature_level(level);
         if self.has_planners() && !had_planners {
             self.adopt_operations(cx);
+            self.adopt_waiting_changes();
         }
         if self.has_planners() {
             self.retire_level2_timers(cx);

@@ -68,7 +68,7 @@ impl Serialize for Image {
         if has_planners {
             parts.serialize_element(&self.shards.level3_part())?;
             parts.serialize_element(&self.polls)?;
-            parts.serialize_element(self.access.level3_part())?;
+            parts.serialize_element(&self.access.level3_part())?;
             parts.serialize_element(&self.operations.level3_part())?;
             parts.serialize_element(&self.overload)?;
             parts.serialize_element(&self.first.kv.level3_part())?;
@@ -115,8 +115,8 @@ impl<'de> Deserialize<'de> for Image {
                     let part = parts.next_element()?.ok_or_else(|| missing(6))?;
                     Arc::make_mut(&mut image.shards).load_level3_part(part);
                     image.polls = parts.next_element()?.ok_or_else(|| missing(7))?;
-                    let owners = parts.next_element()?.ok_or_else(|| missing(8))?;
-                    image.access.load_level3_part(owners);
+                    let part = parts.next_element()?.ok_or_else(|| missing(8))?;
+                    image.access.load_level3_part(part);
                     let part = parts.next_element()?.ok_or_else(|| missing(9))?;
                     let loaded = Arc::make_mut(&mut image.operations).load_level3_part(part);
                     loaded.map_err(A::Error::custom)?;

@@ -248,7 +248,7 @@ impl State {
         let now = self.cluster_time;
         let lapsed = self
             .waiting_changes(now)
-            .filter(|(_, it)| self.has_lapsed(it, envelope.wall));
+            .filter(|(number, it)| self.has_lapsed(*number, it, envelope.wall));
         let lapsed: BTreeSet<_> = lapsed.map(|(number, _)| number).collect();
         let store = Arc::make_mut(&mut self.access.approvals);
         store
@@ -291,12 +291,19 @@ impl State {
         })
     }
 
+    /// Changes that wait when level 3 begins keep the deadline they were given, in cluster time.
+    pub(crate) fn adopt_waiting_changes(&mut self) {
+        self.access.last_level2_change = self.access.approvals.last;
+    }
+
     /// Whether a change can no longer be approved, from feature level 3 on. Cluster time skips
     /// outages, so the wall clock counts too.
     #[must_use]
-    pub fn has_lapsed(&self, waiting: &WaitingChange, now: WallTime) -> bool {
+    pub fn has_lapsed(&self, number: ChangeNumber, waiting: &WaitingChange, now: WallTime) -> bool {
         let waited_ms = now.0.saturating_sub(waiting.asked_at.0);
-        let is_overdue = waiting.asked_at.0 > 0 && waited_ms > waiting.rule.within_ms;
+        let is_overdue = number > self.access.last_level2_change
+            && waiting.asked_at.0 > 0
+            && waited_ms > waiting.rule.within_ms;
         self.has_planners() && (is_overdue || self.may_take_new_host(waiting))
     }
 
@@ -331,7 +338,7 @@ impl State {
         let waiting = self.access.approvals.waiting.get(&number);
         let waiting = waiting.filter(|waiting| waiting.until > self.cluster_time);
         let mut waiting = waiting
-            .filter(|it| !self.has_lapsed(it, envelope.wall))
+            .filter(|it| !self.has_lapsed(number, it, envelope.wall))
             .ok_or(Rejection::UnknownChange { change: number })?
             .clone();
         match decision {

@@ -105,7 +105,7 @@ impl ApiState {
         };
         let waiting = state
             .waiting_changes(now)
-            .filter(|it| !state.has_lapsed(it.1, crate::clock::wall()));
+            .filter(|it| !state.has_lapsed(it.0, it.1, crate::clock::wall()));
         let waiting = waiting.filter(|(_, change)| {
             change.by == caller.principal || may_view(state, &caller.principal, &change.on)
         });

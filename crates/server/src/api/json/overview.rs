@@ -117,7 +117,7 @@ impl Ask {
         let operations = self.allow("").ok().map(|()| OperationHealth::of(state));
         let waiting = state
             .waiting_changes(now)
-            .filter(|it| !state.has_lapsed(it.1, crate::clock::wall()))
+            .filter(|it| !state.has_lapsed(it.0, it.1, crate::clock::wall()))
             .filter(|(_, it)| it.by == self.caller.principal || self.allow(&it.on).is_ok());
         let open = state.divergences().filter(|it| {
             it.tail.state.is_open() && self.allow(it.tail.shard.name.as_str()).is_ok()
