@@ -8,6 +8,8 @@ use super::ops::{Answer, Op, Step, Who};
 use super::side::ROOT_PASSWORD;
 
 const USERS: &[&str] = &["root", "alice", "bob", "carol"];
+/// Never given a password: ours would take it and etcd would not, so their states would differ.
+const PASSWORDLESS_USER: &str = "dave";
 const ROLES: &[&str] = &["root", "reader", "writer", "all"];
 const PASSWORDS: &[&str] = &["secret", "other", ""];
 const KEYS: &[&[u8]] = &[b"a", b"b", b"a/", b"c", b"\0", b"", b"z"];
@@ -44,6 +46,7 @@ impl Episode {
                 }
                 steps.extend(root());
                 steps.extend(USERS[1..].iter().flat_map(|user| able(rng, user)));
+                steps.push(add_passwordless_user());
                 steps.push(by(Who::Nobody, Op::AuthEnable(pb::AuthEnableRequest {})));
                 steps.push(by(Who::Nobody, Op::AuthEnable(pb::AuthEnableRequest {})));
                 steps.push(authenticate("root", ROOT_PASSWORD));
@@ -52,6 +55,7 @@ impl Episode {
                         .iter()
                         .map(|user| authenticate(user, PASSWORDS[0])),
                 );
+                steps.push(authenticate(PASSWORDLESS_USER, PASSWORDS[0]));
             }
             2..7 => {
                 for _ in 0..rng.usize(5..15) {
@@ -150,6 +154,17 @@ fn root() -> [Step; 3] {
     [Op::UserAdd(user), Op::RoleAdd(role), Op::UserGrant(grant)].map(|op| by(Who::Nobody, op))
 }
 
+/// Both must ignore the password in this request.
+fn add_passwordless_user() -> Step {
+    let user = pb::AuthUserAddRequest {
+        name: PASSWORDLESS_USER.to_owned(),
+        password: PASSWORDS[0].to_owned(),
+        options: Some(authpb::UserAddOptions { no_password: true }),
+        ..Default::default()
+    };
+    by(Who::Nobody, Op::UserAdd(user))
+}
+
 /// Creates a user that can authenticate, with a role that permits something.
 fn able(rng: &mut Rng, user: &str) -> Vec<Step> {
     let role = ROLES[rng.usize(1..ROLES.len())].to_owned();
@@ -218,7 +233,6 @@ fn administration(rng: &mut Rng) -> Vec<Op> {
             password,
             options: match rng.u32(0..6) {
                 0 => None,
-                1 => Some(authpb::UserAddOptions { no_password: true }),
                 _ => Some(authpb::UserAddOptions { no_password: false }),
             },
             ..Default::default()
