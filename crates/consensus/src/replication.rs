@@ -20,8 +20,8 @@ const COMMIT_TOLD_EVERY: Duration = Duration::from_millis(1);
 /// of this commit.
 const LAST_COMMIT_TOLD_EVERY: Duration = Duration::from_micros(250);
 
-/// What the oldest unanswered append may take on a link of 1 MB/s. Heartbeats overtake it, and
-/// copies sent by their round trip would fill a narrow link for good.
+/// The time to send the oldest unanswered append at 1 MB/s, counting whole blocks of 64 KiB.
+/// Heartbeats overtake appends, so resending after their round trip would saturate a narrow link.
 fn transfer_time<C: Payload>(log: &Log<C>, progress: &Progress, bytes_max: usize) -> Duration {
     let from = match progress.sending {
         Sending::Replicate(_) => progress.matched.next(),

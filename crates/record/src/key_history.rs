@@ -84,7 +84,7 @@ impl KeyHistory {
         })
     }
 
-    /// Whether no earlier key has vouched for the newest one yet.
+    /// Whether the newest key still lacks a signature by an earlier key.
     #[must_use]
     pub fn awaits_endorsement(&self) -> bool {
         let mut earlier = self.0.iter().rev().skip(1).filter_map(|it| it.endorsement);
@@ -106,7 +106,8 @@ impl KeyHistory {
     /// Adds the keys for which trusted ones vouch, directly or through later keys.
     pub fn extend_trust(&self, trusted: &mut BTreeMap<PublicKey, TrustedKey>) {
         let newest = self.0.iter().rposition(|it| trusted.contains_key(&it.key));
-        // The history begins at level 3, so all its keys of these servers are newer than the auditor's.
+        // The history begins at level 3, so all its keys of these servers are newer than the
+        // auditor's.
         let replaced = trusted
             .iter()
             .filter(|(key, _)| self.keys().all(|it| it != **key));

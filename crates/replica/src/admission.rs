@@ -104,9 +104,11 @@ pub fn next_write_window(window: u64, time: Duration, round_trip: Duration) -> u
     next.clamp(full / 4, full)
 }
 
-/// The capacity of [`Class::BulkWrites`] after a write of `bytes` that took `time`. The round trip
-/// alone must not set it: a narrow link would take seconds for that, and its queue would lengthen
-/// the round trip further. It grows only while others wait, since only that tests the link.
+/// The capacity of [`Class::BulkWrites`] after a write of `bytes` that took `time`.
+///
+/// A window sized by the round trip alone would fill a narrow link, which lengthens the round trip
+/// further. So slow writes shrink it. It grows only while requests wait, since an unused window
+/// says nothing about the link's bandwidth.
 #[must_use]
 pub fn next_bulk_window<T>(
     queue: &FairQueue<T>,

@@ -223,7 +223,7 @@ impl ContendArgs {
         })
     }
 
-    /// Contends in groups whose role was revoked, once it is back.
+    /// Contends again in each denied group once the user has its role back.
     async fn await_roles(
         &self,
         session: &Session,

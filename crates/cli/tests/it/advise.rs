@@ -124,7 +124,7 @@ fn crashes_without_pauses_allow_a_shorter_ttl() {
     assert!(run(&cluster, "why n14").contains("active, n14"));
 }
 
-/// The leading server's place, its term, and the followers' longest timeout in milliseconds.
+/// The leading server's index, its term, and the followers' longest timeout in milliseconds.
 fn leader(cluster: &Cluster) -> (usize, u64, u64) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     eventually("a leader", || {

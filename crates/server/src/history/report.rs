@@ -29,7 +29,7 @@ pub struct Report {
     pub memory_limit_bytes: Option<u64>,
     /// The least election timeout of its configuration.
     pub detection_min_ms: u64,
-    /// The least and the most that its other settings allow for that.
+    /// The lowest and highest `detection_min_ms` that the server's other settings allow.
     pub detection_allowed_ms: [u64; 2],
     /// The least TTL that outlasts an election of the servers.
     pub ttl_ms_min_safe: u64,
