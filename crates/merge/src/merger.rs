@@ -66,11 +66,21 @@ impl Merger {
 
     /// Notes what a write undoes, such as an expired key's deletion. Merging the earlier writes
     /// without it would bring that data back for good.
+    ///
+    /// Under `unchanged`, an earlier write may delete what this one rebuilds. So there it also counts
+    /// if this one is held for its size, or for another of its keys.
     pub fn survey(&mut self, write: &Write) {
+        if write.is_merge || write.position.is_in(&self.history) {
+            return;
+        }
+        let is_held = self.is_discarded(write, 0).is_err();
         for change in &write.changes {
-            let is_held = matches!(self.strategy(change, 0), Err(UNFIT | UNKNOWN));
-            if is_held && !write.is_merge && !write.position.is_in(&self.history) {
-                self.undone.insert(change);
+            match self.strategy(change, 0) {
+                Err(UNFIT | UNKNOWN) => self.undone.insert(change),
+                Ok(Strategy::Unchanged) if is_held && change.effect != Effect::Expire => {
+                    self.undone.insert(change);
+                }
+                _ => {}
             }
         }
     }
@@ -292,6 +302,30 @@ mod tests {
             merger.survey(&write(later));
             merger.push(write(Effect::Add(1.0)), Verdict::default(), 0);
             assert!(matches!(merger.steps()[0].plan, Plan::Hold(_)), "{later:?}");
+        }
+    }
+
+    #[test]
+    fn a_key_is_not_deleted_if_its_rebuilding_cannot_be_merged() {
+        let write = |keys: Vec<&str>| {
+            let changes = keys
+                .into_iter()
+                .map(|it| Change::new(it.into(), Effect::Other, Vec::new()));
+            Write::new(DataPosition::default(), changes.collect())
+        };
+        for rebuilt in [
+            vec!["user:1"; CHANGES_MAX + 1],
+            vec!["user:1", "no rule"],
+            vec!["user:1", "cache"],
+        ] {
+            let mut merger = Merger::new(
+                Rules::parse(RULES.as_bytes()).unwrap(),
+                DivergenceOrder::Merge,
+                Vec::new(),
+            );
+            merger.survey(&write(rebuilt));
+            merger.push(write(vec!["user:1"]), Verdict::default(), 0);
+            assert!(matches!(merger.steps()[0].plan, Plan::Hold(_)));
         }
     }
 

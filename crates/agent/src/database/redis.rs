@@ -407,6 +407,10 @@ impl Server {
             }
             (Order::Lead { .. } | Order::Quiesce { .. }, _) => return Ok(false),
         }
+        if self.clocks.is_none() && !matches!(order, Order::Quiesce { .. }) {
+            // The saving of a tail may have been interrupted.
+            self.connection.call(&["CLIENT", "UNPAUSE"]).await?;
+        }
         Ok(true)
     }
 }

@@ -339,3 +339,26 @@ fn example_store_merges_through_the_sdk() {
         "{said}"
     );
 }
+
+#[test]
+fn renewal_of_a_key_that_the_leader_has_lost_is_held() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    commands(&set, 0, "set n:a 5 ex 900; set n:b 5 ex 900; wait 2 0");
+    let (old, new) = diverge(
+        &mut set,
+        "persist n:a; expire n:b 5000; hincrby n:c f 1; expire n:c 5000",
+    );
+    commands(&set, new, "del n:a n:b");
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    for words in [&["merge", "1", "--dry-run"][..], &["merge", "1"]] {
+        let said = divergence(&set, words).ok();
+        assert!(
+            said.contains("2 merged") && said.contains("2 held"),
+            "{said}"
+        );
+    }
+}

@@ -119,7 +119,8 @@ impl Manager {
         }
         let Some((leader, serving)) = self.leader(now) else {
             // It stays with its primary: that may be writable by promises.
-            return match seen.it.role.may_take_writes() {
+            return match seen.it.role.may_take_writes() || self.has_lost_primary(now, &seen.it.role)
+            {
                 true => Order::Park,
                 false => Order::Observe,
             };
@@ -151,6 +152,20 @@ impl Manager {
             },
             None => Order::Observe,
         }
+    }
+
+    /// Whether the server that this one follows may have become a replica. A full sync through it
+    /// would wipe this copy's tail before that is saved.
+    fn has_lost_primary(&self, now: Time, role: &Role) -> bool {
+        let own = self
+            .position(now)
+            .unwrap_or_default()
+            .token
+            .max(self.database.followed);
+        matches!(role, Role::Following { .. })
+            && now >= self.promised_until
+            && !self.wishes.is_paused
+            && (self.is_cut_off(now) || self.stored.fence > own)
     }
 
     pub(super) fn is_cut_off(&self, now: Time) -> bool {

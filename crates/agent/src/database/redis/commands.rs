@@ -177,6 +177,9 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
             .iter()
             .map(|it| part("UNLINK", &[it], None, Effect::Other))
             .collect(),
+        ("XGROUP" | "BITOP", [_, key, ..]) => {
+            vec![Change::new(key.clone(), Effect::Unknown, words.to_vec())]
+        }
         (name, _) if SINGLE_KEY.contains(&name) => whole(None, Effect::Other),
         // An unknown command without a key may be a renamed `FLUSHDB`.
         (_, rest) if rest.iter().all(|it| is_any(it, &["SYNC", "ASYNC"])) => {
@@ -197,6 +200,26 @@ pub(super) fn is_linear(change: &Change) -> bool {
     change.effect == Effect::Other && !change.command.first().is_some_and(is_quick)
 }
 
+/// How much memory a change can take beyond the size of its command.
+pub(super) fn growth_bytes(change: &Change) -> usize {
+    let offset = |text: &str| text.parse().unwrap_or(0_usize).min(u32::MAX as usize);
+    let of_field = |words: &[Blob]| match words[2].text().strip_prefix('#') {
+        _ if !is_any(&words[0], &["SET", "INCRBY"]) => 0,
+        Some(index) => offset(index) * 8,
+        None => offset(&words[2].text()) / 8,
+    };
+    match change.command.as_slice() {
+        [name, _, at, ..] if name.0 == b"SETBIT" => offset(&at.text()) / 8,
+        [name, _, at, ..] if name.0 == b"SETRANGE" => offset(&at.text()),
+        [name, _, rest @ ..] if name.0 == b"BITFIELD" => {
+            rest.windows(3).map(of_field).max().unwrap_or(0)
+        }
+        // These can double a value, or change its encoding.
+        _ if is_linear(change) => 32 << 10,
+        _ => 0,
+    }
+}
+
 /// Notes the expiry time in a command's last word.
 fn expiring(mut change: Change) -> Change {
     change.expires_at_ms = change
@@ -211,4 +234,21 @@ fn split_scores(arguments: &[Blob]) -> Option<(&[Blob], &[Blob])> {
     let is_harmless = |it: &&Blob| is_any(it, &["GT", "CH"]);
     let (options, pairs) = arguments.split_at(arguments.iter().take_while(is_harmless).count());
     number(pairs.first()?).map(|_| (options, pairs))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_command_counts_with_the_string_that_it_makes() {
+        for command in [
+            "SETBIT k 8000 1",
+            "SETRANGE k 1000 x",
+            "BITFIELD k GET u8 99999 set i64 #125 7",
+        ] {
+            let words = Vec::from_iter(command.split(' ').map(Blob::from));
+            assert_eq!(growth_bytes(&changes_of(&words)[0]), 1_000, "{command}");
+        }
+    }
 }

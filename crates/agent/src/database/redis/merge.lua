@@ -27,6 +27,7 @@ local function parse_edit(at)
     edit.field, edit.reader = ARGV[at + 10], 'HGET'
   elseif name == 'ZADD' or name == 'ZINCRBY' then
     edit.field, edit.reader = ARGV[last], 'ZSCORE'
+    for n = at + 10, last - 2 do edit.only_rises = edit.only_rises or ARGV[n]:upper() == 'GT' end
   end
   return edit, last + 1
 end
@@ -46,12 +47,21 @@ local function is_precise(number)
   return number < 2 ^ 53 and number > -2 ^ 53
 end
 
+-- `merging` makes `EXISTS` of a time that the tail removes later.
+local SETS_EXPIRY = { PEXPIREAT = true, PERSIST = true, EXISTS = true }
+
 -- Sets the edit's `before` and `after`. Returns a reason if it cannot be applied.
 local function propose(edit, numbers)
   if not pcall(select_db, edit.db) then return 'the primary lacks its database' end
   local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(ARGV, edit.first, edit.last))
   if not (is_known and is_allowed) then return "the agent's user may not run its command" end
   if edit.action == 'union' and type(try('SCARD', edit.key)) ~= 'number' then return 'the key is not a set' end
+  -- The former primary had renewed the key in time, so its data would be lost without a word.
+  local is_written = edit.assumed or numbers['+' .. edit.id]
+  if SETS_EXPIRY[ARGV[edit.first]] and not is_written and call('EXISTS', edit.key) == 0 then
+    return 'the leader no longer has the key: it has expired there, or was deleted'
+  end
+  numbers['+' .. edit.id] = true
   if edit.action == 'extend' then edit.loses = call('PTTL', edit.key) == -1 end
   local after = edit.operand
   if not after then return nil end
@@ -61,6 +71,8 @@ local function propose(edit, numbers)
     after = before + after
   elseif before and edit.action == 'max' and before >= after then
     after, edit.loses = before, true
+  elseif before and edit.only_rises then
+    after = math.max(before, after)
   end
   if not (is_precise(before or 0) and is_precise(edit.operand) and is_precise(after)) then
     return 'the value is not a number below 2^53'
@@ -87,8 +99,9 @@ local function run_check(edits)
   end
   select_db(edits[1].db)
   -- Valkey's scripts know `redis` as `server` too.
-  local has_run, result = pcall(check, changes, { call = read_only }, { call = read_only })
+  local has_run, result, why = pcall(check, changes, { call = read_only }, { call = read_only })
   selected = nil
+  if not result and why then result = tostring(why) end
   if has_run and (result == nil or result == true) then return nil end
   local reason = type(result) == 'table' and result.err or result ~= '' and result or 'the check refuses it'
   -- The agent's decoder limits the asterisks in a reply.

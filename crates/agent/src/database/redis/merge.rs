@@ -9,7 +9,7 @@ use quorate_client::divergence::{
 use quorate_client::{DataPosition, ShardKey};
 use tokio::sync::watch;
 
-use super::commands::{is_linear, ledger_entry, ledger_key, merging};
+use super::commands::{growth_bytes, is_linear, ledger_entry, ledger_key, merging};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{Info, in_time};
 use crate::database::Published;
@@ -42,6 +42,8 @@ pub(in crate::database) struct RedisTarget {
     published: watch::Receiver<Published>,
     /// What was sent since the last look at the primary's memory.
     unchecked_bytes: usize,
+    /// The keys that a dry run would have written.
+    previewed: KeyFilter,
 }
 
 /// Trying again does not help against a missing right or a mistake in the check.
@@ -55,6 +57,11 @@ fn failure(why: &str) -> io::Error {
         _ if why.contains("Error compiling") => (
             io::ErrorKind::InvalidInput,
             format!("`merge_check`: {why}").replace("user_script:", "line "),
+        ),
+        // Redis' message quotes the arguments.
+        _ if why.contains("unknown command") => (
+            io::ErrorKind::InvalidInput,
+            "the primary lacks a command for scripts or transactions; is one renamed?".into(),
         ),
         _ if why.contains("DB index") => (
             io::ErrorKind::InvalidInput,
@@ -116,11 +123,12 @@ impl Service for RedisService {
             since_fork: None,
             published: self.published.clone(),
             unchecked_bytes: MEMORY_CHECK_BYTES,
+            previewed: KeyFilter::default(),
         })
     }
 }
 
-fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit) {
+fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit, previewed: &KeyFilter) {
     let (change, command) = (&edit.change, merging(&edit.change));
     let action = match (edit.merge, change.effect) {
         // The leader's own writes to the key must not expire sooner.
@@ -135,7 +143,10 @@ fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit) {
     let expires = change
         .expires_at_ms
         .filter(|_| edit.merge != Strategy::Unchanged);
-    let numbers = [edit.operand(), edit.min, edit.max, edit.assumed]
+    // Any number tells the script that the key would exist.
+    let would_exist = change.effect == Effect::Expire && previewed.contains(change);
+    let assumed = edit.assumed.or(would_exist.then_some(0.0));
+    let numbers = [edit.operand(), edit.min, edit.max, assumed]
         .map(|it| it.map(|it| it.to_string()).unwrap_or_default());
     let head = [action.into(), change.db.to_string()];
     words.extend(
@@ -278,7 +289,7 @@ impl RedisTarget {
             return Ok(());
         }
         let why = format!(
-            "the primary would use over {MEMORY_PERCENT_MAX} % of `maxmemory`; raise that and order again, or `discard --force`"
+            "the primary would use over {MEMORY_PERCENT_MAX} % of `maxmemory`; some writes may be applied: raise that or free memory, and order again"
         );
         Err(io::Error::new(io::ErrorKind::InvalidInput, why))
     }
@@ -318,7 +329,9 @@ impl RedisTarget {
                 edits.len().to_string(),
             ];
             words.extend(head.map(String::into_bytes));
-            edits.iter().for_each(|it| push_edit(&mut words, it));
+            edits
+                .iter()
+                .for_each(|it| push_edit(&mut words, it, &self.previewed));
         }
         words
     }
@@ -337,7 +350,12 @@ impl Target for RedisTarget {
         for _ in 0..=steps.iter().flat_map(Step::edits).count() {
             self.watch(steps).await?;
             let call = self.call_of(steps);
-            self.check_memory(call.iter().map(Vec::len).sum()).await?;
+            let growth = steps
+                .iter()
+                .flat_map(Step::edits)
+                .map(|it| growth_bytes(&it.change));
+            self.check_memory(call.iter().map(Vec::len).chain(growth).sum())
+                .await?;
             let mut pipeline = Pipeline::default();
             pipeline.push(&["MULTI"]);
             pipeline.push(&call);
@@ -345,6 +363,12 @@ impl Target for RedisTarget {
             let Frame::Array(mut replies) = self.run_script(pipeline).await? else {
                 continue;
             };
+            if self.scope.is_dry_run {
+                steps
+                    .iter()
+                    .flat_map(Step::edits)
+                    .for_each(|it| self.previewed.insert(&it.change));
+            }
             return match replies.pop().unwrap_or(Frame::Null) {
                 Frame::Array(verdicts) => Ok(verdicts.iter().map(verdict_of).collect()),
                 error => Err(failure(&text_of(&error))),

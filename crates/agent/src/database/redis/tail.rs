@@ -16,6 +16,8 @@ use crate::resp::{Connection, Frame, Pipeline, text_of};
 const LOOK_BACK_BYTES: u64 = 4 << 20;
 /// Expiry times are fetched in one round trip for each chunk of the stream.
 const CHUNK_BYTES: u64 = 16 << 10;
+/// Without the fence, only the pause keeps writes out if the agent dies before it parks the server.
+const UNFENCED_PAUSE: std::time::Duration = std::time::Duration::from_hours(365 * 24);
 /// `PEXPIRETIME` of a key that does not exist.
 const MISSING: i64 = -2;
 
@@ -56,10 +58,15 @@ impl Source {
             let has_range = fork.token > FencingToken::ZERO && !tail.has_gap;
             let start = backlog_start(&info).filter(|it| has_range && *it <= fork.offset);
             let after = start.map(|it| it.max(fork.offset.saturating_sub(LOOK_BACK_BYTES)));
-            let pause = ["CLIENT", "PAUSE", &PAUSE.as_millis().to_string(), "WRITE"];
-            // Error replies are ignored, because `QUORATE.FENCE` fails without the module.
+            let has_fence = control.call_all(&[&[FENCE, "0"]]).await?[0].is_ok();
+            let ms = if has_fence { PAUSE } else { UNFENCED_PAUSE }
+                .as_millis()
+                .to_string();
             control
-                .call_all(&[&[FENCE, "0"], &pause, &["REPLICAOF", "NO", "ONE"]])
+                .call_all(&[
+                    &["CLIENT", "PAUSE", &ms, "WRITE"],
+                    &["REPLICAOF", "NO", "ONE"],
+                ])
                 .await?;
             let stream = Stream::request(replica, &info, after).await;
             // The reply to `PSYNC` can take seconds, so do not wait for it. A `PING` gives the
