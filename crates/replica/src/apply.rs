@@ -224,8 +224,8 @@ impl Replica {
                 _ => {}
             }
             self.revocations.on_event(event, &self.state, now);
-            if let Some(serving) = self.serving_mut() {
-                serving.on_event(event, now);
+            if let Some(serving) = self.lead.as_mut().and_then(|it| it.serving.as_mut()) {
+                serving.on_event(event, &self.state, now);
             }
         }
     }

@@ -135,12 +135,15 @@ impl Serving {
         since + Duration::from_millis(at.ms_since(base))
     }
 
-    pub(crate) fn on_event(&mut self, event: &Event, now: Time) {
+    pub(crate) fn on_event(&mut self, event: &Event, state: &State, now: Time) {
         self.spread.on_event(event);
         match event {
             Event::SessionOpened { session, ttl_ms } => {
+                let has_node = state
+                    .session(session.id)
+                    .is_some_and(|it| it.node.is_some());
                 self.leases
-                    .opened(*session, Duration::from_millis(*ttl_ms), now);
+                    .opened(*session, Duration::from_millis(*ttl_ms), has_node, now);
             }
             Event::SessionRevoked { session } | Event::SessionEnded { session, .. } => {
                 self.leases.ended(*session);

@@ -34,6 +34,7 @@ pub(crate) enum Logged {
 #[derive(Debug)]
 struct Lease {
     ttl: Duration,
+    silence_max: Duration,
     /// When its newest keep-alive arrived, or else the takeover or its opening. Every answer was to
     /// a keep-alive that arrived no later, or waits until a mark is removed.
     heard: Time,
@@ -56,13 +57,15 @@ struct Lease {
 
 impl Lease {
     /// Of a session that was opened, or found at takeover, at `since`.
-    fn new(ttl: Duration, since: Time) -> Self {
+    fn new(ttl: Duration, has_node: bool, since: Time) -> Self {
+        let silence_max = silence_max(ttl, has_node);
         Self {
             ttl,
+            silence_max,
             heard: since,
             bursts: [None; 2],
             logged: Logged::Heard,
-            mark_at: since + silence_max(ttl),
+            mark_at: since + silence_max,
             marked_until: None,
             credited: Duration::ZERO,
             graces: 0,
@@ -135,13 +138,13 @@ impl Leases {
         let mut spoken_here = silence.spoken();
         let taken_over = |session: &Session| {
             let ttl = Duration::from_millis(session.ttl_ms);
-            let mut lease = Lease::new(ttl, elected_at);
+            let mut lease = Lease::new(ttl, session.node.is_some(), elected_at);
             // Servers may still report that it spoke.
             lease.mark_at = now + grace(ttl);
             let here = spoken_here.get(session.key);
             let here = here.filter(|at| is_lately(*at, session, now));
             if let Some(at) = here.max(spoken.get(session.key)) {
-                lease.mark_at = lease.mark_at.max(at + silence_max(ttl));
+                lease.mark_at = lease.mark_at.max(at + lease.silence_max);
             }
             if let Some(until) = marked.get(session.key) {
                 lease.logged = Logged::Marked(LogIndex::ZERO);
@@ -189,8 +192,14 @@ impl Leases {
     }
 
     /// A session was opened at `since`.
-    pub(crate) fn opened(&mut self, session: SessionKey, ttl: Duration, since: Time) {
-        let mut lease = Lease::new(ttl, since);
+    pub(crate) fn opened(
+        &mut self,
+        session: SessionKey,
+        ttl: Duration,
+        has_node: bool,
+        since: Time,
+    ) {
+        let mut lease = Lease::new(ttl, has_node, since);
         lease.filed = lease.due(self.drift);
         self.by_due.insert((lease.filed, session));
         let before = self.leases.insert(session, lease);
@@ -271,7 +280,7 @@ impl Leases {
             if lease.bursts[1].is_none_or(|at| now >= at + lease.ttl / 5) {
                 lease.bursts = [lease.bursts[1], Some(now)];
             }
-            lease.mark_at = now + silence_max(lease.ttl);
+            lease.mark_at = now + lease.silence_max;
             lease.marked_until = None;
             lease.credited = Duration::ZERO;
             lease.graces = 0;
@@ -295,7 +304,7 @@ impl Leases {
     /// Another server heard the session at `at`. That postpones its mark, but not its expiry.
     pub(crate) fn spoke_elsewhere(&mut self, session: SessionKey, at: Time) {
         self.edit(session, |lease, _| {
-            lease.mark_at = lease.mark_at.max(at + silence_max(lease.ttl));
+            lease.mark_at = lease.mark_at.max(at + lease.silence_max);
         });
     }
 
@@ -363,7 +372,7 @@ impl Leases {
                 lease.graced = graced;
             }
             // At most the credit, or a leader that keeps stalling would never mark a session.
-            let patience = lease.heard + silence_max(lease.ttl) + lease.credited;
+            let patience = lease.heard + lease.silence_max + lease.credited;
             lease.mark_at = lease.mark_at.max(graced.min(patience));
             lease.filed = lease.due(self.drift);
         }
@@ -438,7 +447,7 @@ mod tests {
             by_due: BTreeSet::new(),
             ending: BTreeSet::new(),
         };
-        leases.opened(session, Duration::from_secs(9), at(0));
+        leases.opened(session, Duration::from_secs(9), true, at(0));
         for ms in [3_000, 8_000, 8_001, 8_500] {
             leases.heard(session, at(ms));
         }

@@ -11,8 +11,13 @@ use quorate_coord::{Session, State};
 use quorate_types::{DriftBound, SessionKey, Term, Time};
 
 /// A session is marked after this much silence: `min(TTL/2, 5 s)`.
-pub(crate) fn silence_max(ttl: Duration) -> Duration {
-    (ttl / 2).min(Duration::from_secs(5))
+///
+/// etcd's Go client rounds a third of the TTL up to the next 500 ms. Its short leases get 250 ms
+/// more, or each of their keep-alives would wait for a commit.
+pub(crate) fn silence_max(ttl: Duration, has_node: bool) -> Duration {
+    let is_short_lease = !has_node && (1..4).contains(&ttl.as_secs());
+    let slack = Duration::from_millis(if is_short_lease { 250 } else { 0 });
+    (ttl / 2).min(Duration::from_secs(5)) + slack
 }
 
 /// How long a session gets to speak after a stall or a change of leader: `min(TTL/4, 250 ms)`.
@@ -22,7 +27,8 @@ pub(crate) fn grace(ttl: Duration) -> Duration {
 
 /// Whether a session that spoke then is not to be marked yet.
 pub(crate) fn is_lately(spoke_at: Time, session: &Session, now: Time) -> bool {
-    now.since(spoke_at) < silence_max(Duration::from_millis(session.ttl_ms))
+    let ttl = Duration::from_millis(session.ttl_ms);
+    now.since(spoke_at) < silence_max(ttl, session.node.is_some())
 }
 
 /// Times of sessions, looked up in the order of the sessions. A new leader does that for 100,000 of

@@ -33,7 +33,7 @@ const BACKLOG_MAX: usize = 100_000;
 /// After each server has failed this often in a row, the log says why.
 const WARNING_ROUNDS: usize = 8;
 /// Attempts to resume at a single endpoint that give up early.
-const HASTY_ATTEMPTS: usize = 3;
+const HASTY_ATTEMPTS: usize = 5;
 /// While an agent's keep-alives are held back: how often to look whether they may go on.
 const ORDERS_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the driver tries to close a dropped session.

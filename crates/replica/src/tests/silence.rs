@@ -279,3 +279,21 @@ fn a_new_leader_renews_the_marks_of_a_large_fleet_part_by_part() {
     let last = cluster.replicas[&cluster.leader()].last_index();
     assert_eq!(last.0 - before.1.0, 1 + 3);
 }
+
+#[test]
+fn a_short_lease_at_the_pace_of_etcds_go_client_is_never_marked() {
+    for ttl_ms in [1_000, 2_000, 3_000] {
+        let mut cluster = Cluster::of(3);
+        cluster.run(ms(1_000));
+        let leader = cluster.leader();
+        let opened = cluster.propose(leader, Command::OpenSession { ttl_ms, node: None });
+        let Ok(Reply::SessionOpened { session, .. }) = opened else {
+            panic!("{opened:?}")
+        };
+        cluster.keep_alive(leader, session, 1);
+        cluster.run(ms(ttl_ms / 2 + 100));
+        assert_eq!(cluster.silent_ms(session), None);
+        cluster.run(ms(200));
+        assert!(cluster.silent_ms(session).is_some());
+    }
+}

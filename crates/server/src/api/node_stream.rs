@@ -205,6 +205,8 @@ async fn resume(
     caller: &Caller,
     session: SessionKey,
 ) -> Result<Option<SessionKey>, ApiError> {
+    // A node that was accepted by a cut-off server would wait there for a third of its TTL.
+    api.await_leader(caller).await?;
     let mut version = api.publisher.version();
     if version
         .state

@@ -2,7 +2,7 @@
 //! told to start over.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_types::{Action, LogIndex, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, WatchGroups, WatchItem};
@@ -23,6 +23,8 @@ const CHUNK_GROUPS: usize = 256;
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How often a watcher without changes is told its progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+/// The API promises progress every ten seconds, so that clients can tell an idle server from a dead one.
+const SILENCE_MAX: Duration = Duration::from_secs(8);
 
 type Sender = mpsc::Sender<Result<WatchItem, ApiError>>;
 
@@ -87,7 +89,7 @@ async fn watch(
         let (version, mut place) = api.publisher.subscribe();
         right.check(&version.state)?;
         let mut delivered = snapshot(version, prefix, sender).await?;
-        let mut told = delivered;
+        let (mut told, mut told_at) = (delivered, Instant::now());
         let mut progress = tokio::time::interval(PROGRESS_INTERVAL);
         progress.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -99,9 +101,9 @@ async fn watch(
                     if let (newest, end) = api.publisher.subscribe() && end == place {
                         delivered = newest.state.revision();
                     }
-                    if told < delivered {
+                    if told < delivered || told_at.elapsed() >= SILENCE_MAX {
                         send(sender, WatchItem::Progress { revision: delivered }).await;
-                        told = delivered;
+                        (told, told_at) = (delivered, Instant::now());
                     }
                     continue;
                 }

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use quorate_coord::kv::{self, KvOp, KvOpReply, KvStore, Range, RangeReply, Txn, TxnReply};
+use quorate_coord::kv::{self, KvOp, KvOpReply, KvStore, Range, RangeReply, TxnReply};
 use quorate_coord::{Command, Reply, State};
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::kv_server::Kv;
@@ -107,25 +107,24 @@ impl Kv for Etcd {
             }
         }
         let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
-        // A waiting read must not keep an old version in memory. A newer one is as linearizable.
         drop(version);
-        let (publisher, reader) = (Arc::clone(&self.api.publisher), caller.clone());
-        self.aside(&caller, move || {
-            let version = publisher.version();
-            check_rights(&version.state, &reader, &KvOp::Range(range.clone()))?;
-            let revision = convert::signed(version.state.kv().revision());
-            let header = pb::ResponseHeader { revision, ..header };
-            let reply = version
-                .state
-                .kv()
-                .range(&range)
-                .map_err(|e| errors::of_kv(&e))?;
-            let bytes = reply.kvs.iter().map(convert::size_bytes).sum();
-            // With short keys, converting them takes more memory than the answer itself.
-            let converted = reply.kvs.iter().map(convert::memory_bytes).sum::<usize>();
-            (admission.check_answer(copies * (converted + bytes))).map_err(errors::of_refusal)?;
-            Ok((convert::range_response(&reply, header), bytes))
-        })
+        self.read_aside(
+            &caller,
+            KvOp::Range(range.clone()),
+            move |version, header| {
+                let reply = version
+                    .state
+                    .kv()
+                    .range(&range)
+                    .map_err(|e| errors::of_kv(&e))?;
+                let bytes = reply.kvs.iter().map(convert::size_bytes).sum();
+                // With short keys, converting them takes more memory than the answer itself.
+                let converted = reply.kvs.iter().map(convert::memory_bytes).sum::<usize>();
+                (admission.check_answer(copies * (converted + bytes)))
+                    .map_err(errors::of_refusal)?;
+                Ok((convert::range_response(&reply, header), bytes))
+            },
+        )
         .await
     }
 
@@ -139,15 +138,19 @@ impl Kv for Etcd {
         let caller = self.caller(&request)?;
         check_streamed(request.get_ref())?;
         let (version, range) = self.readable(&caller, request.get_ref()).await?;
-        let header = self.header(version.state.kv().revision());
-        let read = self.aside(&caller, move || {
-            let reply = version.state.kv().range(&range);
-            let reply = reply.map_err(|e| errors::of_kv(&e))?;
-            // The values are shared with the key space until their part is due.
-            let bytes = size_of_val(reply.kvs.as_slice());
-            Ok((reply, bytes))
-        });
-        let parts = parts(read.await?.into_inner(), header);
+        drop(version);
+        let read = self.read_aside(
+            &caller,
+            KvOp::Range(range.clone()),
+            move |version, header| {
+                let reply = version.state.kv().range(&range);
+                let reply = reply.map_err(|e| errors::of_kv(&e))?;
+                // The values are shared with the key space until their part is due.
+                let bytes = size_of_val(reply.kvs.as_slice());
+                Ok((parts(reply, header), bytes))
+            },
+        );
+        let parts = read.await?.into_inner();
         let admission = Arc::clone(&self.api.calls.admission);
         let pace = Pace::new(admission, caller.sharer());
         let parts = futures_util::stream::unfold((parts, pace), async |(mut parts, mut pace)| {
@@ -370,6 +373,28 @@ impl Etcd {
         Ok((version, range))
     }
 
+    /// Reads from the version that is newest once the read is admitted. That one is as
+    /// linearizable, and a waiting read keeps no old version in memory.
+    async fn read_aside<T: Send + 'static>(
+        &self,
+        caller: &Caller,
+        op: KvOp,
+        read: impl FnOnce(&Version, pb::ResponseHeader) -> Result<(T, usize), Status> + Send + 'static,
+    ) -> Result<Response<T>, Status> {
+        let (publisher, reader, header) = (
+            Arc::clone(&self.api.publisher),
+            caller.clone(),
+            self.header(0),
+        );
+        self.aside(caller, move || {
+            let version = publisher.version();
+            check_rights(&version.state, &reader, &op)?;
+            let revision = convert::signed(version.state.kv().revision());
+            read(&version, pb::ResponseHeader { revision, ..header })
+        })
+        .await
+    }
+
     /// Counts a read against its user's rate limit.
     pub(super) fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
         let (version, user) = (self.api.publisher.version(), caller.sharer());
@@ -388,20 +413,21 @@ impl Etcd {
         let version = self.read(caller, serializable).await?;
         check_rights(&version.state, caller, &op)?;
         let is_small = is_small(version.state.kv(), &op);
-        let KvOp::Txn(txn) = op else {
+        let KvOp::Txn(txn) = op.clone() else {
             unreachable!("only transactions come here")
         };
         let header = self.header(version.state.kv().revision());
-        let read = move |txn: &Txn| -> Result<TxnReply, Status> {
-            let reply = version.state.kv().read_txn(txn);
+        let read = move |version: &Version| -> Result<TxnReply, Status> {
+            let reply = version.state.kv().read_txn(&txn);
             reply.map_err(|e| errors::of_kv(&e))
         };
         if is_small {
-            let reply = read(&txn)?;
+            let reply = read(&version)?;
             return Ok(Response::new(convert::txn_response(&reply, header)));
         }
-        self.aside(caller, move || {
-            let reply = read(&txn)?;
+        drop(version);
+        self.read_aside(caller, op, move |version, header| {
+            let reply = read(version)?;
             let (_, bytes) = convert::txn_weight(&reply);
             Ok((convert::txn_response(&reply, header), bytes))
         })

@@ -139,3 +139,24 @@ async fn a_silent_session_expires_and_its_groups_go_to_another_node() {
         .unwrap();
     late.until("the end of the session", |told| told.gone).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_without_a_leader_resumes_no_session() {
+    let mut cluster = Cluster::start(3).await;
+    cluster.leader().await;
+    let client = cluster.client(0).await;
+    let told = Node::open(&client, "n1", 60_000)
+        .await
+        .until("it is open", |_| true)
+        .await;
+    (1..3).for_each(|it| cluster.kill(it));
+    eventually("no leader", || {
+        cluster.server(0).role_view().leader.is_none().then_some(())
+    })
+    .await;
+    let up =
+        tokio_stream::StreamExt::chain(tokio_stream::once(resume(&told)), tokio_stream::pending());
+    let mut down = client.session(up).await.unwrap();
+    let first = format!("{:?}", tokio_stream::StreamExt::next(&mut down).await);
+    assert!(first.contains("NoLeader"), "{first}");
+}

@@ -191,3 +191,16 @@ async fn a_watcher_without_changes_hears_how_far_it_is() {
     picture.until(last).await;
     assert_eq!(picture.deltas, 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_watch_hears_that_its_server_lives() {
+    let cluster = Cluster::start(1).await;
+    let client = cluster.client(cluster.leader().await).await;
+    let created = create_names(&client, &names("w", 1)).await;
+    let mut picture = Picture::new(&client, "w/", created.revision).await;
+    let next = tokio::time::timeout(std::time::Duration::from_secs(25), picture.items.next()).await;
+    assert!(
+        matches!(next, Ok(Some(Ok(WatchItem::Progress { .. })))),
+        "{next:?}"
+    );
+}
