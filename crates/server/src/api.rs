@@ -43,7 +43,7 @@ mod replicas;
 mod routes;
 mod shards;
 mod status;
-mod warnings;
+pub(crate) mod warnings;
 mod watch;
 
 pub(crate) use approvals::ask_for_members;
@@ -226,11 +226,7 @@ impl ApiState {
         command: Command,
     ) -> Request {
         let wall = crate::clock::wall();
-        let trace = if trace.0 == 0 {
-            crate::traces::current_trace()
-        } else {
-            trace
-        };
+        let trace = crate::traces::trace_of(&command, trace);
         Request::Propose(Box::new(Proposal {
             principal,
             request,

@@ -3,9 +3,11 @@
 //!
 //! It is not replicated, and no decision depends on it. Losing its file only delays advice.
 
+mod dates;
 mod failovers;
 mod report;
 mod sampler;
+mod unhealthy;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -13,7 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_coord::Command;
-use quorate_types::{ClusterId, SessionId, TraceId};
+use quorate_types::{ClusterId, ClusterTime, LogIndex, NodeName, SessionId, TraceId};
 
 pub use self::report::{Events, Expiry, Failovers, Hour, KeepAlives, LostElection, Report, Sample};
 use crate::api::ApiState;
@@ -27,6 +29,7 @@ const HOURS_MAX: usize = 30 * 24;
 const EVENTS_MAX: usize = 4_096;
 /// The most different TTLs in one hour.
 const TTLS_MAX: usize = 16;
+const LOG_ENDS: usize = 4;
 
 pub(crate) struct History {
     path: PathBuf,
@@ -34,7 +37,12 @@ pub(crate) struct History {
     quota_bytes: Option<u64>,
     compacts: bool,
     events: Mutex<Events>,
-    samples: Mutex<Vec<Sample>>,
+    /// By the second since the start.
+    samples: Mutex<Vec<(u64, Sample)>>,
+    /// The histogram of syncs in each of the last minutes.
+    syncs: Mutex<VecDeque<(u64, report::Buckets)>>,
+    /// The end of the log in each of the last seconds.
+    log_ends: Mutex<VecDeque<LogIndex>>,
     tracker: Mutex<failovers::Tracker>,
 }
 
@@ -53,7 +61,7 @@ impl Events {
     /// The stream and the observer of the log learn of an expiry in either order.
     fn note_connected(&mut self, session: SessionId) {
         match self.expiries.iter_mut().rfind(|it| it.session == session) {
-            Some(expiry) => expiry.was_connected = true,
+            Some(expiry) => expiry.was_connected |= !expiry.was_unhealthy,
             None => push_bounded(&mut self.connected, session, EVENTS_MAX),
         }
     }
@@ -88,6 +96,8 @@ impl History {
             compacts: config.key_space.auto_compaction != crate::config::AutoCompaction::Off,
             events: Mutex::new(events.unwrap_or_default()),
             samples: Mutex::default(),
+            syncs: Mutex::new([(0, Vec::new())].into()),
+            log_ends: Mutex::new([LogIndex::ZERO; LOG_ENDS].into()),
             tracker: Mutex::default(),
         }
     }
@@ -102,6 +112,30 @@ impl History {
         {
             tracing::warn!(%error, "cannot save the history for `quorate advise`");
         }
+    }
+
+    /// How long a node had been silent when it lost a tenure at this time.
+    pub(crate) fn silence_ms(&self, node: Option<&NodeName>, at_ms: u64) -> u64 {
+        let events = lock(&self.events);
+        let found = events
+            .expiries
+            .iter()
+            .rfind(|it| Some(&it.node) == node && it.at_ms.abs_diff(at_ms) <= dates::STEP_MS_MIN);
+        found.filter(|it| it.has_waited()).map_or(0, |it| it.ttl_ms)
+    }
+
+    /// The last entry that has been in this server's log for three seconds.
+    pub(crate) fn old_log_end(&self) -> LogIndex {
+        lock(&self.log_ends)
+            .iter()
+            .copied()
+            .min()
+            .unwrap_or_default()
+    }
+
+    /// The wall time of a moment in cluster time, if this server has seen any entry.
+    pub(crate) fn unix_ms(&self, at: ClusterTime) -> Option<u64> {
+        lock(&self.events).dates.unix_ms(at)
     }
 
     /// Two confirmed keep-alives of one stream were so far apart.

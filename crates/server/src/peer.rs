@@ -22,6 +22,7 @@ mod path;
 mod probation;
 mod pulse;
 mod stream;
+mod trouble;
 
 pub(crate) use dial::{Dialler, dial_forever};
 pub(crate) use handshake::{Introduction, Process};
@@ -54,6 +55,7 @@ pub(crate) struct Peers {
     links: RwLock<BTreeMap<ReplicaId, Lanes>>,
     /// Servers tell each other how full it is.
     pub(crate) memory: Arc<Memory>,
+    pub(crate) own_trouble: trouble::Trouble,
 }
 
 /// The queues to one peer.
@@ -70,6 +72,7 @@ impl Peers {
         Self {
             links: RwLock::default(),
             memory,
+            own_trouble: trouble::Trouble::default(),
         }
     }
 

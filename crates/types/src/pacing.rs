@@ -82,6 +82,11 @@ pub enum NodeHealth {
     Failing(String),
 }
 
+impl NodeHealth {
+    /// The failure of a managed database that has been silent for a TTL.
+    pub const DATABASE_SILENT: &str = "the database does not answer";
+}
+
 /// How an order ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

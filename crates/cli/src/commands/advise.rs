@@ -5,7 +5,6 @@ mod nodes;
 mod servers;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_server::history::{Failovers, Report};
@@ -118,13 +117,7 @@ impl AdviseArgs {
         }
         advice.extend(servers::advise(&reports));
         advice.extend(growth::advise(&reports));
-        let asked = std::time::UNIX_EPOCH + Duration::from_millis(self.since.0);
-        let observed_s = reports
-            .iter()
-            .map(observed_s)
-            .max()
-            .unwrap_or(0)
-            .min(asked.elapsed().unwrap_or_default().as_secs());
+        let observed_s = reports.iter().map(observed_s).max().unwrap_or(0);
         let findings = Findings {
             observed_s,
             has_enough_data: observed_s >= OBSERVED_S_MIN,
@@ -154,7 +147,7 @@ fn print(findings: &Findings) -> anyhow::Result<()> {
         ]);
     }
     if findings.failovers.is_empty() {
-        output::line(format!("no failover in {observed} of history"))?;
+        output::line(format!("no failover of a group in {observed} of history"))?;
     } else {
         output::line(format!("failovers of groups in {observed} of history:"))?;
         output::table(&table)?;

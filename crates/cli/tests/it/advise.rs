@@ -75,7 +75,7 @@ fn pauses_need_a_longer_ttl() {
     await_phase(&cluster, "n1", "vacant");
     let long = node(&cluster, "n1", &ttl);
     let tenure = await_phase(&cluster, "n1", "active");
-    pause(&long, 1_300);
+    pause(&long, 1_800);
     assert_eq!(await_phase(&cluster, "n1", "active"), tenure);
     assert_eq!(command(&cluster, "ttl_too_short"), None);
 }
@@ -209,4 +209,25 @@ fn a_history_that_grows_fills_the_quota_until_it_is_compacted() {
     eventually("no advice", || {
         command(&cluster, "quota_runs_out").is_none().then_some(())
     });
+}
+
+#[test]
+fn a_redis_that_hangs_needs_a_longer_ttl() {
+    if !crate::redis_set::has_redis() {
+        return;
+    }
+    let set = crate::redis_set::Set::started(3);
+    for _ in 0..4 {
+        let old = set.wait_well();
+        let redis = set.nodes[old].redis.as_ref().unwrap();
+        redis.signal(Signal::STOP);
+        set.wait_primary(old);
+        redis.signal(Signal::CONT);
+    }
+    advised(&set.cluster, "ttl_too_short");
+    let found = findings(&set.cluster);
+    assert!(
+        found["failovers"]["released"]["leaderless_ms"].as_u64() >= Some(6_000),
+        "{found}"
+    );
 }

@@ -218,6 +218,13 @@ async fn a_leader_whose_disk_stands_still_hands_over_and_says_so() {
     let status = cluster.run(&["status", "--timeout", "5s"]).out;
     assert!(status.contains("has finished no write for"), "{status}");
     assert!(get(&others, "/readyz").starts_with("HTTP/1.1 200"));
+    for other in [1, 2] {
+        eventually("each console shows it", || {
+            let overview = get(&cluster.endpoint(other), "/api/v1/overview");
+            (overview.contains("disk_stalled") && overview.contains(r#""survives_one_loss":false"#))
+                .then_some(())
+        });
+    }
 
     assert!(disk.thaw(), "it thaws");
     tokio::task::block_in_place(|| {

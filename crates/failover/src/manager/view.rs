@@ -1,6 +1,6 @@
 //! What a manager shows to peers, clients and operators.
 
-use quorate_types::{DataPosition, NodeName, Time};
+use quorate_types::{DataPosition, NodeHealth, NodeName, Time};
 
 use super::{Manager, Peer};
 use crate::driver::{Log, Outage, Role};
@@ -56,7 +56,7 @@ impl Manager {
             (_, Some(Outage::Stopped(why) | Outage::Unknown(why))) => {
                 return Some(why.clone());
             }
-            _ => return Some("the database does not answer".into()),
+            _ => return Some(NodeHealth::DATABASE_SILENT.into()),
         };
         if let Some(twin) = self.twin(now) {
             return Some(format!(

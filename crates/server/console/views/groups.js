@@ -26,7 +26,7 @@ import {
  *   contenders: number}} Group
  * @typedef {{node: string, token: number, began_ms: number, ended_ms: number | null,
  *   cause: string | null, was_waited_out?: boolean}} Leader
- * @typedef {{reason: string, pending: string[], cluster_time_ms: number,
+ * @typedef {{reason: string, pending: string[],
  *   contenders: {node: string, priority: number, verdict: string}[]}} Why
  * @typedef {{name: string, labels: Record<string, string>, admission: string, is_live: boolean,
  *   ttl_ms: number, tenures: number}} Member
@@ -105,9 +105,8 @@ function timeline(periods, now) {
   ];
 }
 
-/** @param {{group: Group, why: Why, leaders: Leader[]}} answer */
-export function group({ group: { name, phase, contenders: total }, why, leaders }) {
-  const now = why.cluster_time_ms;
+/** @param {{group: Group, why: Why, leaders: Leader[], now_ms: number}} answer */
+export function group({ group: { name, phase, contenders: total }, why, leaders, now_ms: now }) {
   const periods = periodsOf(leaders, now);
   const history = table(periods.toReversed(), "None of its last tenures had a leader.", {
     Leader: (it) => (it.leader ? nodeLink(it.leader.node) : badge("none", "bad")),
@@ -126,11 +125,7 @@ export function group({ group: { name, phase, contenders: total }, why, leaders 
       "Leaders",
       periods.length > 0 && timeline(periods, now),
       history,
-      link(
-        "The audit log has earlier ones, and the time that a change of servers skips here",
-        "audit",
-        { group: name },
-      ),
+      link("The audit log has earlier ones", "audit", { group: name }),
     ),
     card(
       total > why.contenders.length

@@ -7,7 +7,7 @@ import { badge, banner, card, command, count, duration, table, url } from "../wi
  * @typedef {{name: string, address: string, region: string, role: string, is_up: boolean,
  *   is_drained: boolean, round_trip_us: number | null}} Server
  * @typedef {{servers: Server[], mode: string, mode_reasons: string[], version: string,
- *   quorum: {has_leader: boolean, survives_one_loss: boolean, term: number},
+ *   quorum: {can_commit: boolean, survives_one_loss: boolean, term: number},
  *   warnings: {message: string}[], groups: number, groups_leaderless: number,
  *   shards_under_replicated: number, shards_stuck: number, operations_running: number | null,
  *   operations_paused: number | null, approvals_waiting: number, divergences_open: number,
@@ -19,7 +19,7 @@ import { badge, banner, card, command, count, duration, table, url } from "../wi
 /** @param {Overview} it @returns {Tile[]} */
 function backboneTiles(it) {
   const up = it.servers.filter((server) => server.is_up).length;
-  const hasQuorum = it.quorum.has_leader && !it.meta.is_stale;
+  const hasQuorum = it.quorum.can_commit && !it.meta.is_stale;
   const margin = it.quorum.survives_one_loss
     ? "survives the loss of any server"
     : "losing a server can stop it";

@@ -10,7 +10,7 @@ use crate::operation_watch::OperationHealth;
 use crate::publish::Version;
 
 /// The problems of this server.
-pub(super) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> {
+pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> {
     let no_traces = "it cannot export traces; its log says why";
     let warnings = [
         status.planner_fault.map(of_planner),

@@ -56,7 +56,7 @@ pub(super) struct Tracker {
 
 /// What the events of one entry share.
 struct Moment<'a> {
-    api: &'a ApiState,
+    api: &'a Arc<ApiState>,
     /// The state after the entry, or a later one.
     state: &'a State,
     entry: &'a AppliedEntry,
@@ -165,6 +165,16 @@ impl Tracker {
     }
 
     fn on_entry(&mut self, at: &Moment<'_>) {
+        if at
+            .entry
+            .events
+            .iter()
+            .any(|it| matches!(it, Event::Transition { .. }))
+        {
+            lock(&at.api.history.events)
+                .dates
+                .note(at.entry.cluster_time, at.unix_ms());
+        }
         let mut ended = Vec::new();
         for event in &at.entry.events {
             match event {
@@ -176,7 +186,13 @@ impl Tracker {
                     ..
                 } => match (is_led(*from), is_led(*to)) {
                     (true, true) => {}
-                    (true, false) => self.open_gap(at, *cause, tenure),
+                    (true, false) => {
+                        let before = self.open.len();
+                        self.open_gap(at, *cause, tenure);
+                        if *from == Phase::Active && self.open.len() > before {
+                            self.check_health(at, *cause, tenure);
+                        }
+                    }
                     (false, _) => self.advance_gap(at, [*from, *to], tenure),
                 },
                 Event::GroupDeleted { group } => self.close_gap(at, &group.name),
@@ -227,12 +243,38 @@ impl Tracker {
             at_ms: at.unix_ms(),
             was_connected: events.connected.contains(&session),
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
+            was_unhealthy: false,
             session,
             node,
             ttl_ms,
             groups,
         };
         push_bounded(&mut events.expiries, expiry, EVENTS_MAX);
+    }
+
+    fn check_health(&self, at: &Moment<'_>, cause: Cause, tenure: &TenureOf) {
+        if matches!(cause, Cause::Released | Cause::Closed)
+            && let Some((session, (node, ttl_ms))) = tenure
+                .holder
+                .and_then(|it| self.sessions.get_key_value(&it))
+            && at.state.outage_of(node) != Some(quorate_coord::Outage::NoAgent)
+        {
+            let release = Expiry {
+                at_ms: at.unix_ms(),
+                session: *session,
+                node: node.clone(),
+                ttl_ms: *ttl_ms,
+                groups: 1,
+                was_connected: false,
+                back_after_ms: None,
+                was_unhealthy: true,
+            };
+            tokio::spawn(super::unhealthy::note_release(
+                Arc::clone(at.api),
+                cause,
+                release,
+            ));
+        }
     }
 
     fn open_gap(&mut self, at: &Moment<'_>, cause: Cause, tenure: &TenureOf) {

@@ -17,7 +17,7 @@ pub struct Report {
     pub server: String,
     /// What outlasts a restart.
     pub events: Events,
-    /// Sizes since the server's start, at even intervals, and the current ones.
+    /// Sizes since the server's start, the older the fewer, and the current ones.
     pub samples: Vec<Sample>,
     /// The key space's quota.
     pub quota_bytes: Option<u64>,
@@ -33,7 +33,7 @@ pub struct Report {
     pub detection_allowed_ms: [u64; 2],
     /// The least TTL that outlasts an election of the servers.
     pub ttl_ms_min_safe: u64,
-    /// The syncs of its log since its start: how many took at most so many microseconds.
+    /// The syncs of its log in at most the last hour: how many took at most so many microseconds.
     pub syncs: Vec<(u64, u64)>,
     /// The regions without which the servers have no quorum.
     pub vital_regions: BTreeSet<String>,
@@ -49,6 +49,7 @@ pub struct Events {
     pub expiries: VecDeque<Expiry>,
     /// The last times that this server was replaced as the leader, although its process lived.
     pub lost_elections: VecDeque<LostElection>,
+    pub(super) dates: super::dates::Dates,
     /// Sessions that ended with an open stream, before their expiry was noted.
     #[serde(skip)]
     pub(super) connected: VecDeque<SessionId>,
@@ -99,7 +100,7 @@ pub struct KeepAlives {
     pub gap_ms_max: u64,
 }
 
-/// A node's session that expired.
+/// A node's session that expired, or a leader that gave up because it was unhealthy.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Expiry {
     /// When.
@@ -116,6 +117,17 @@ pub struct Expiry {
     pub was_connected: bool,
     /// How much later the node had a new session.
     pub back_after_ms: Option<u64>,
+    /// Whether it gave up by itself. Then `was_connected` says that its database hung.
+    #[serde(default)]
+    pub was_unhealthy: bool,
+}
+
+impl Expiry {
+    /// Whether its groups had to wait for the TTL.
+    #[must_use]
+    pub fn has_waited(&self) -> bool {
+        self.was_connected || !self.was_unhealthy
+    }
 }
 
 /// An election that replaced a living leader.
@@ -138,8 +150,10 @@ pub struct Sample {
     pub memory_bytes: u64,
 }
 
+pub(super) type Buckets = Vec<(u64, u64)>;
+
 /// The buckets of the histogram of syncs. The metrics library gives them only as text.
-fn sync_buckets(metrics: &str) -> Vec<(u64, u64)> {
+pub(super) fn sync_buckets(metrics: &str) -> Buckets {
     let bucket = |line: &str| {
         let (seconds, count) = line
             .strip_prefix("quorate_log_sync_seconds_bucket{le=\"")?
@@ -176,7 +190,7 @@ impl ApiState {
             .retain(|it| it.at_ms.saturating_add(HOUR_MS) > since_ms);
         events.expiries.retain(|it| it.at_ms >= since_ms);
         events.lost_elections.retain(|it| it.at_ms >= since_ms);
-        let mut samples = lock(&self.history.samples).clone();
+        let mut samples = Vec::from_iter(lock(&self.history.samples).iter().map(|it| it.1));
         samples.retain(|it| it.at_ms >= since_ms);
         samples.push(super::sampler::sample(self));
         Ok(Report {
@@ -195,9 +209,22 @@ impl ApiState {
             detection_allowed_ms: [3 * self.timing.heartbeat_min, self.timing.detection_max]
                 .map(|it| it.as_millis() as u64),
             ttl_ms_min_safe: self.ttl_ms_min_safe,
-            syncs: sync_buckets(&self.metrics.render()),
+            syncs: self.syncs_since(since_ms),
             vital_regions: self.vital_regions(),
         })
+    }
+
+    fn syncs_since(&self, since_ms: u64) -> Buckets {
+        let mut buckets = sync_buckets(&self.metrics.render());
+        let minutes = lock(&self.history.syncs);
+        let before = minutes
+            .iter()
+            .rfind(|it| it.0 <= since_ms)
+            .or(minutes.front());
+        for (now, then) in buckets.iter_mut().zip(before.iter().flat_map(|it| &it.1)) {
+            now.1 = now.1.saturating_sub(then.1);
+        }
+        buckets
     }
 
     fn vital_regions(&self) -> BTreeSet<String> {

@@ -11,9 +11,11 @@ use crate::api::ApiState;
 use crate::clock;
 
 const SAVE_INTERVAL_S: u64 = 60;
-/// A full list is thinned to every other sample, until they span about three days.
-const SAMPLES_MAX: usize = 256;
-const SAMPLE_INTERVAL_S_MAX: u64 = 1_024;
+/// Samples are kept for three days, about this many for each doubling of their age.
+const SAMPLES_PER_DOUBLING: u64 = 32;
+const SAMPLE_AGE_S_MAX: u64 = 3 * 86_400;
+/// For how many minutes the histogram of syncs is remembered.
+const SYNC_MINUTES: usize = 60;
 /// How exactly a leader's pauses are measured.
 const TICK: Duration = Duration::from_millis(100);
 /// A pause explains an election of which the server learns within this time.
@@ -28,21 +30,34 @@ pub(super) fn sample(api: &ApiState) -> Sample {
 }
 
 pub(super) async fn sample_forever(api: Arc<ApiState>) {
-    let mut interval_s = 1;
     for second in 1_u64.. {
         sleep(Duration::from_secs(1)).await;
         lock(&api.history.events).this_hour().observed_s += 1;
-        if second.is_multiple_of(interval_s) && api.contact.has_caught_up() {
+        if let Some(status) = api.calls.status().await {
+            let has_warning = !crate::api::warnings::of_server(&api, &status).is_empty();
+            api.peers
+                .own_trouble
+                .set(status.disk_stalled.is_some(), has_warning);
+            push_bounded(
+                &mut lock(&api.history.log_ends),
+                status.last,
+                super::LOG_ENDS,
+            );
+        }
+        if api.contact.has_caught_up() {
             let mut samples = lock(&api.history.samples);
-            samples.push(sample(&api));
-            if samples.len() > SAMPLES_MAX && interval_s < SAMPLE_INTERVAL_S_MAX {
-                *samples = samples.iter().copied().step_by(2).collect();
-                interval_s *= 2;
-            } else if samples.len() > SAMPLES_MAX {
-                samples.remove(0);
-            }
+            samples.push((second, sample(&api)));
+            samples.retain(|(at, _)| {
+                let interval_s = ((second - at) / SAMPLES_PER_DOUBLING / 2).next_power_of_two();
+                at.is_multiple_of(interval_s) && second - at < SAMPLE_AGE_S_MAX
+            });
         }
         if second.is_multiple_of(SAVE_INTERVAL_S) {
+            let syncs = (
+                clock::wall().0,
+                super::report::sync_buckets(&api.metrics.render()),
+            );
+            push_bounded(&mut lock(&api.history.syncs), syncs, SYNC_MINUTES + 1);
             let history = Arc::clone(&api.history);
             drop(tokio::task::spawn_blocking(move || history.save()).await);
         }
@@ -71,10 +86,16 @@ pub(super) async fn follow_leadership(api: Arc<ApiState>) {
     while role.wait_for(|it| it.role == Role::Leader).await.is_ok() {
         let (pause, lost_at) = (lead(&api).await, Instant::now());
         drop(role.wait_for(|it| it.leader.is_some()).await);
+        let round_trips = api.peers.round_trips(std::time::Instant::now());
+        let round_trip = round_trips
+            .iter()
+            .map(|it| it.1.typical)
+            .max()
+            .unwrap_or_default();
         // A leader that is cut off steps down after a timeout. One that hands over knows the next.
         let silent = match lost_at.elapsed() {
             _ if pause >= TICK => pause + TICK,
-            unled if unled >= TICK => unled + api.timing.detection_min,
+            unled if unled >= TICK + 4 * round_trip => unled + api.timing.detection_min,
             _ => continue,
         };
         let lost = LostElection {

@@ -487,6 +487,7 @@ impl Dialler {
                     );
                 }
                 Ok(read) if answers => {
+                    self.path.trouble.note(bytes[read - 1]);
                     self.path.note_answer();
                     self.memory.note_report(bytes[read - 1]);
                     let now = Instant::now();

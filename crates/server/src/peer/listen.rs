@@ -360,7 +360,7 @@ impl Shared {
                 }
             };
             if frame.is_empty() && asks {
-                let answer = [self.peers.memory.report()];
+                let answer = [self.peers.memory.report() | self.peers.own_trouble.bits()];
                 if answers.write_all(&answer).await.is_err() || answers.flush().await.is_err() {
                     return;
                 }

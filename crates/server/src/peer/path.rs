@@ -12,6 +12,7 @@ use quorate_replica::Input;
 use quorate_types::ReplicaId;
 use tokio::sync::{Notify, watch};
 
+use super::trouble::Trouble;
 use crate::publish::recent::Recent;
 use crate::threads::inbox::Inbox;
 
@@ -29,6 +30,8 @@ pub(crate) struct Path {
     probe: watch::Sender<Option<tokio::time::Instant>>,
     /// Round trips measured on the vital lane.
     pub(super) round_trips: Recent,
+    /// From the peer's last answer.
+    pub(crate) trouble: Trouble,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,6 +64,7 @@ impl Path {
             challenge: Notify::new(),
             probe: watch::Sender::new(None),
             round_trips: Recent::default(),
+            trouble: Trouble::default(),
         }
     }
 

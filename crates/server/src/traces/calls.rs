@@ -12,6 +12,7 @@ use opentelemetry::trace::{SpanKind, Status, TraceContextExt as _};
 use opentelemetry::{Context, KeyValue, SpanId, TraceFlags};
 use opentelemetry_sdk::trace::SamplingDecision;
 use quorate_consensus::Role;
+use quorate_coord::Command;
 use quorate_replica::Replica;
 use quorate_types::{LogIndex, Revision, TraceId};
 
@@ -26,9 +27,23 @@ tokio::task_local! {
     static CURRENT: (Span, bool);
 }
 
-/// The trace of the call that this task serves; 0 if it has none.
-pub(crate) fn current_trace() -> TraceId {
-    CURRENT.try_with(|(span, _)| span.trace).unwrap_or_default()
+/// The trace id for a command's entry: its own, or that of the call that this task serves, or 0.
+/// A command that can begin a failover always gets one, so that the audit log names that trace.
+pub(crate) fn trace_of(command: &Command, own: TraceId) -> TraceId {
+    if own.0 > 0 {
+        return own;
+    }
+    CURRENT
+        .try_with(|(span, _)| span.trace)
+        .unwrap_or_else(|_| match command {
+            Command::CloseSession { .. }
+            | Command::RevokeSession { .. }
+            | Command::Withdraw { .. }
+            | Command::Transfer { .. }
+            | Command::Report { .. }
+            | Command::ReportFaulty { .. } => TraceId(fastrand::u128(1..)),
+            _ => TraceId::default(),
+        })
 }
 
 /// Reads a W3C `traceparent`: `version-trace-parent-flags`.

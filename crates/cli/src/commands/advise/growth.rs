@@ -21,8 +21,11 @@ fn size(bytes: f64) -> String {
 /// Bytes for each millisecond, if the floor of each quarter is above that of the one before. So
 /// neither one import nor the sawtooth of compactions counts as growth.
 fn steady_rate(points: &[(u64, u64)]) -> Option<f64> {
-    let quarters = points.rchunks_exact((points.len() / 4).max(1)).take(4);
-    let floors: Vec<_> = quarters
+    let (first, last) = (points.first()?.0, points.last()?.0);
+    let quarter = |at: u64| at.saturating_sub(first) * 4 / (last.saturating_sub(first) + 1);
+    let floors: Vec<_> = points
+        .chunk_by(|one, next| quarter(one.0) == quarter(next.0))
+        .rev()
         .filter_map(|it| Some((it[0].0, it.iter().map(|it| it.1).min()?)))
         .collect();
     let rates = floors.windows(2).map(|it| {
@@ -43,12 +46,13 @@ fn forecast(
     let points: Vec<_> = samples.iter().map(|it| (it.at_ms, bytes(it))).collect();
     let &(now_ms, used) = points.last()?;
     let usage = format!("{} of {} are in use", size(used as f64), size(limit as f64));
-    // Growth may have begun late in the samples.
-    let growth = [0, points.len() / 2, points.len() * 3 / 4]
-        .into_iter()
-        .find_map(|from| {
-            let span_ms =
-                Some(now_ms.saturating_sub(points[from].0)).filter(|it| *it >= span_ms_min)?;
+    // Growth may have begun late in the samples. A rise that an earlier one exceeds is a sawtooth.
+    let spans = std::iter::successors(Some(now_ms.saturating_sub(points[0].0)), |it| Some(it / 2));
+    let growth = spans
+        .take_while(|it| *it >= span_ms_min)
+        .find_map(|span_ms| {
+            let from = points.partition_point(|it| it.0 < now_ms - span_ms);
+            points[..from].iter().all(|it| it.1 < used).then_some(())?;
             let rate = steady_rate(&points[from..])?;
             let left_ms = limit.checked_sub(used)? as f64 / rate;
             let evidence = format!(
@@ -90,7 +94,7 @@ fn quota(report: &Report) -> Option<Advice> {
             format!("quorate server --quota-backend-bytes {} ...", limit.saturating_mul(2)),
         ),
         _ => (
-            "compaction frees overwritten and deleted values; watchers that lag further must read anew",
+            "compaction frees overwritten and deleted values; watchers that lag further must read anew. If the keys are all new, or it fills in ten minutes, raise --quota-backend-bytes too",
             "quorate server --auto-compaction-retention 5m ...   # at once: quorate kv compact REVISION".into(),
         ),
     };
@@ -164,6 +168,8 @@ mod tests {
                 .contains("about 7 hours")
         );
         assert!(advice(|_| 600).unwrap().contains("nearly"));
+        assert!(advice(|minute| 100 + 5 * minute.saturating_sub(185)).is_some());
+        assert_eq!(advice(|minute| 100 + minute % 60), None);
         assert_eq!(advice(|minute| 100 + minute % 20), None);
         assert_eq!(advice(|minute| if minute < 120 { 50 } else { 400 }), None);
     }

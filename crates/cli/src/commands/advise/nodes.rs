@@ -21,9 +21,10 @@ fn interval_ms(ttl_ms: u64) -> u64 {
     (ttl_ms / 3).min(4_000)
 }
 
-/// The TTL in whole seconds that outlasts a silence. A third of it may be gone when that begins.
+/// The TTL in whole seconds that outlasts a silence. A third of it may be gone when that begins,
+/// and `contend` stops its command a quarter before the end.
 fn ttl_for(silent_ms: u64) -> u64 {
-    (silent_ms * 3 / 2).next_multiple_of(1_000)
+    (silent_ms * 5 / 2).next_multiple_of(1_000)
 }
 
 /// How long a node that had not crashed was silent.
@@ -85,7 +86,7 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
             names(expiries)
         ),
         evidence: format!(
-            "{} sessions expired while their connections were open, and their nodes soon came back",
+            "{} times a node or its database was silent for the TTL, with its connection open, and soon came back",
             needed.len()
         ),
         effect: format!(
@@ -107,9 +108,15 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
         (count + it.count, it.gap_ms_max.max(gap))
     });
     let late_ms = gap_ms.saturating_sub(interval_ms(ttl_ms));
-    let safe_ms = reports.iter().map(|it| it.ttl_ms_min_safe).max()?;
+    let safe_ms = reports
+        .iter()
+        .map(|it| it.ttl_ms_min_safe.max(4 * it.detection_min_ms))
+        .max()?;
     let better = ttl_for((2 * late_ms).max(safe_ms)).max(TTL_MS_MIN);
-    let costly = expiries.iter().filter(|it| it.groups > 0).count();
+    let costly = expiries
+        .iter()
+        .filter(|it| it.groups > 0 && it.has_waited())
+        .count();
     let is_needless = count >= KEEP_ALIVES_MIN
         && better * 3 <= ttl_ms
         && expiries
@@ -137,7 +144,7 @@ fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
     (recent.len() >= FLAPS_MIN && groups > 0).then(|| Advice {
         code: "node_flaps",
         problem: format!("node {node} is flapping: it crashes or loses its network, and returns"),
-        evidence: format!("its session expired {} times in the last hour, which cost {groups} failovers", recent.len()),
+        evidence: format!("it failed {} times in the last hour, which cost {groups} failovers", recent.len()),
         effect: "it is not elected until you have repaired and uncordoned it; run this while it is up, and only if its groups have other contenders".into(),
         command: format!("quorate node drain -- '{}'", node.as_str().replace('\'', r"'\''")),
     })

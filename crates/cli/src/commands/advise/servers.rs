@@ -56,7 +56,7 @@ fn timeout_too_short(reports: &[Report]) -> Option<Advice> {
             "with {}, {} of these elections would not have happened; a leader that hangs is replaced that much later, so keep TTLs above {}",
             time(better),
             brief.iter().filter(|it| **it < better).count(),
-            time(better * 5 / 2)
+            time(better * 10)
         ),
         command: set_timeout(better, reports),
     })
@@ -97,7 +97,7 @@ fn slow_disk(report: &Report) -> Option<Advice> {
     Some(Advice {
         code: "slow_disk",
         problem: format!("the disk of server {} is slow", report.server),
-        evidence: format!("{percent} % of its {total} syncs took more than {}", time(us / 1_000)),
+        evidence: format!("{percent} % of its last {total} syncs took more than {}", time(us / 1_000)),
         effect: "writes and failovers wait for a quorum's syncs; an SSD of its own takes about 1 ms".into(),
         command: "quorate server --data-dir DIR ...   # stop it, and move its data to a faster disk first".into(),
     })

@@ -1,7 +1,7 @@
 //! Groups and nodes.
 
 use quorate_coord::Group;
-use quorate_types::{Action, Cause, GroupName, Phase};
+use quorate_types::{Action, Cause, ClusterTime, GroupName, Phase};
 use serde_json::{Value, json};
 
 use super::{Answer, Ask, parse};
@@ -76,22 +76,34 @@ impl Ask {
             .zip(explain::explain(&self.version, &name));
         let (group, mut why) = found.ok_or_else(|| no_group(&name))?;
         why.contenders.truncate(CONTENDERS_MAX);
+        let now_ms = crate::clock::wall().0;
+        let date = |at: ClusterTime| {
+            let age_ms = self.version.cluster_time_now().ms_since(at);
+            self.api
+                .history
+                .unix_ms(at)
+                .unwrap_or(now_ms.saturating_sub(age_ms))
+                .min(now_ms)
+        };
         let past = group.history.iter().filter_map(|it| {
             let (began, cause) = (it.activated_at?, it.revoked_for.unwrap_or(it.cause));
+            let ended_ms = date(it.ended_at);
+            let silent_ms = self.api.history.silence_ms(it.node.as_ref(), ended_ms);
+            let ended_ms = ended_ms.saturating_sub(silent_ms).max(date(began));
             Some(json!({
                 "node": it.node, "tenure": it.number, "token": it.token,
-                "began_ms": began.0, "ended_ms": it.ended_at.0, "cause": cause,
+                "began_ms": date(began), "ended_ms": ended_ms, "cause": cause,
                 "was_waited_out": it.revoked_for.is_some() && it.cause != Cause::Released,
             }))
         });
         let current = group.tenure.as_ref().and_then(|it| {
             Some(json!({
                 "node": it.node, "tenure": it.number, "token": it.token,
-                "began_ms": it.activated_at?.0, "ended_ms": null, "cause": it.revoked_for,
+                "began_ms": date(it.activated_at?), "ended_ms": null, "cause": it.revoked_for,
             }))
         });
         let leaders = Vec::from_iter(past.chain(current));
-        Ok(json!({ "group": row(group), "why": why, "leaders": leaders }))
+        Ok(json!({ "group": row(group), "why": why, "leaders": leaders, "now_ms": now_ms }))
     }
 
     pub(super) fn nodes(&self) -> Value {

@@ -55,13 +55,20 @@ impl Ask {
                 "round_trip_us": round_trip.map(|(_, it)| it.typical.as_micros() as u64),
             })
         });
+        let is_stuck = self.are_commits_stalled(status);
         let survives = |lost| {
-            let is_left = |id| id != lost && up.contains(&id);
+            let is_left = |id| {
+                id != lost
+                    && up.contains(&id)
+                    && !is_stuck
+                    && self.why_no_commits(status, id).is_none()
+            };
             configuration.has_election_quorum(is_left) && configuration.has_commit_quorum(is_left)
         };
         let quorum = json!({
             "has_leader": status.leader.is_some(),
             "survives_one_loss": up.iter().copied().all(survives),
+            "can_commit": status.leader.is_some() && !is_stuck,
             "term": status.term,
         });
         (servers.collect(), quorum)
@@ -84,16 +91,58 @@ impl Ask {
         })
     }
 
+    fn are_commits_stalled(&self, status: &Status) -> bool {
+        status.commit < self.api.history.old_log_end().min(status.last)
+    }
+
+    /// A warning's code and text, if a server does not help to commit. It may still answer
+    /// heartbeats, and confirm reads.
+    fn why_no_commits(&self, status: &Status, id: ReplicaId) -> Option<(&str, &str)> {
+        let is_stalled = match self.api.peers.path(id) {
+            Some(path) => path.trouble.is_disk_stalled(),
+            None => id == status.id && status.disk_stalled.is_some(),
+        };
+        let due = self.api.history.old_log_end().min(status.last);
+        let lags = status.progress.iter().any(|it| {
+            it.id == id && it.matched < due && crate::clock::now().since(it.heard_at) < SILENCE_MAX
+        });
+        let stall = is_stalled.then_some(("disk_stalled", "its disk is stalled"));
+        stall.or(lags.then_some(("server_lags", "it is over 3 s behind the leader")))
+    }
+
+    fn replication_warnings(&self, status: &Status) -> Vec<Warning> {
+        let stuck = "writes and failovers have waited over 3 s for a commit";
+        let mut all = Vec::from_iter(
+            self.are_commits_stalled(status)
+                .then(|| Warning::new("commits_stalled", stuck.to_owned())),
+        );
+        let known = self.api.membership.borrow().clone();
+        for (id, member) in known.members() {
+            let has_warning = self
+                .api
+                .peers
+                .path(*id)
+                .is_some_and(|it| it.trouble.has_warning());
+            let warning = has_warning.then_some((
+                "server_warns",
+                "it has a warning; see its console, or `quorate status`",
+            ));
+            for (code, text) in self.why_no_commits(status, *id).into_iter().chain(warning) {
+                all.push(Warning::new(
+                    code,
+                    format!("server {}: {text}", member.name),
+                ));
+            }
+        }
+        all
+    }
+
     fn warnings(&self, status: &Status, operations: Option<OperationHealth>) -> Vec<Warning> {
         let mut all = warnings::of_server(&self.api, status);
-        all.extend(
-            status
-                .disk_stalled
-                .map(|_| Warning::new("disk_stalled", "its disk is stalled".to_owned())),
-        );
         for warning in &mut all {
             warning.message = format!("server {}: {}", self.api.name, warning.message);
         }
+        all.extend(self.replication_warnings(status));
         all.extend(warnings::of_alarms(&self.version));
         all.extend(
             operations

@@ -1,0 +1,57 @@
+//! An agent releases the tenure of a database that hangs or has crashed, so no session expires.
+//! The node's health tells such a release from a planned one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_coord::Outage;
+use quorate_types::{Cause, NodeHealth};
+use tokio::time::{sleep, timeout};
+
+use super::{EVENTS_MAX, Expiry, Failovers, lock, push_bounded};
+use crate::api::ApiState;
+
+/// The health and the release come by two sessions, in either order.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Counts a release without a handover like an expiry, if its node turns out to be unhealthy.
+pub(super) async fn note_release(api: Arc<ApiState>, cause: Cause, mut release: Expiry) {
+    let is_silent = async {
+        loop {
+            if let Some(Outage::Unhealthy(why)) =
+                api.publisher.version().state.outage_of(&release.node)
+            {
+                return why == NodeHealth::DATABASE_SILENT;
+            }
+            sleep(CHECK_INTERVAL).await;
+        }
+    };
+    let Ok(is_silent) = timeout(HEALTH_TIMEOUT, is_silent).await else {
+        return;
+    };
+    let mut events = lock(&api.history.events);
+    if events
+        .expiries
+        .iter()
+        .any(|it| it.session == release.session)
+    {
+        return;
+    }
+    if is_silent {
+        // The agent has waited for a TTL.
+        let waited = Failovers {
+            count: 0,
+            leaderless_ms: release.ttl_ms,
+            leaderless_ms_max: release.ttl_ms,
+        };
+        events
+            .this_hour()
+            .failovers
+            .entry(cause)
+            .or_default()
+            .add(waited);
+    }
+    release.was_connected = is_silent;
+    push_bounded(&mut events.expiries, release, EVENTS_MAX);
+}
