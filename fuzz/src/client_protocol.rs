@@ -76,6 +76,7 @@ pub fn run(data: &[u8]) {
         49 => drop(round::<api::ReportTail>(bytes)),
         50 => drop(round::<api::SteerDivergence>(bytes)),
         51 => drop(round::<api::KeyHistory>(bytes)),
+        52 => drop(round::<api::ResizeSet>(bytes)),
         _ => {}
     }
 }

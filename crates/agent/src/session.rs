@@ -24,6 +24,7 @@ use crate::step::run_step;
 
 /// Pause before the agent tries again to open a session, or to make its offer.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+const REFUSED_INTERVAL: Duration = Duration::from_secs(10);
 /// Without a health command: how often to look whether the offer has to be made again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(2);
 /// The least pause between two offers for a managed database, which makes one at each change.
@@ -36,6 +37,8 @@ pub(crate) struct Agent {
     pub(crate) node: NodeName,
     pub(crate) journal: Journal,
     pub(crate) is_exiting: AtomicBool,
+    /// Whether the servers have taken its offer.
+    was_accepted: AtomicBool,
     /// Each step that is being carried out holds a clone.
     running: Arc<()>,
     /// Notified when a step's order was taken away.
@@ -173,6 +176,7 @@ impl Agent {
         // Kills what a lost supervisor has left, which could still take the node down.
         drop(self.journal.try_lock());
         let since = self.make_offer().await?;
+        self.was_accepted.store(true, Ordering::SeqCst);
         if let Err(error) = self.journal.begin_at(since) {
             log(&format!("note: write the journal: {error}"));
         }
@@ -282,7 +286,7 @@ pub(crate) async fn serve_steps(
 ) -> Result<(), AgentError> {
     let first = Arc::clone(&config.borrow());
     let node = NodeName::new(&first.node).expect("`Config::parse` has checked it");
-    let mut stop = pin!(stop);
+    let (mut stop, mut was_accepted) = (pin!(stop), false);
     loop {
         let options = SessionOptions {
             ttl,
@@ -299,6 +303,7 @@ pub(crate) async fn serve_steps(
                     node: node.clone(),
                     journal: open_journal(&first, &session)?,
                     is_exiting: AtomicBool::new(false),
+                    was_accepted: AtomicBool::new(false),
                     running: Arc::default(),
                     interrupted: Notify::new(),
                     session,
@@ -315,6 +320,7 @@ pub(crate) async fn serve_steps(
                     () = async { while events.next().await.is_some() {} } => Ok(()),
                     () = exit => Ok(()),
                 };
+                was_accepted |= agent.was_accepted.load(Ordering::SeqCst);
                 match ended {
                     _ if agent.is_exiting.load(Ordering::SeqCst) => {
                         agent.leave().await;
@@ -328,15 +334,23 @@ pub(crate) async fn serve_steps(
                 }
             }
         };
+        let mut pause = RETRY_INTERVAL;
         match ended {
             Ok(()) => log("note: the session was lost; opening another one"),
             Err(error) if is_transient(&error) => {
                 log(&format!("note: waiting for the servers: {error}"));
             }
+            // Exiting would stop the primary too, whose session may outlast a changed password.
+            Err(error) if was_accepted && first.database.is_some() => {
+                log(&format!(
+                    "warning: {error}; correct that, and restart this agent"
+                ));
+                pause = REFUSED_INTERVAL;
+            }
             Err(error) => return Err(AgentError::Refused(error)),
         }
         tokio::select! {
-            () = sleep(RETRY_INTERVAL) => {}
+            () = sleep(pause) => {}
             () = &mut stop => return Ok(()),
         }
     }

@@ -5,6 +5,7 @@
 //! absent: the rights to keys, whose rules are in `kv`.
 
 pub(crate) mod approvals;
+mod basis;
 mod effects;
 mod nodes;
 pub(crate) mod owners;
@@ -16,8 +17,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use quorate_text::{Message, Quantity};
 use quorate_types::{
-    AccessGrant, AccessRole, Action, ApprovalRule, ChangeNumber, NAME_BYTES_MAX, Principal,
-    SessionKey,
+    AccessGrant, AccessRole, Action, ApprovalRule, NAME_BYTES_MAX, Principal, SessionKey,
 };
 use serde::{Deserialize, Serialize};
 
@@ -114,9 +114,9 @@ pub(crate) struct AccessStore {
     /// Stored apart, with the parts of level 3.
     #[serde(skip)]
     owners: owners::Owners,
-    /// The last change asked for before level 3. Stored with `owners`.
+    /// For each waiting change that was asked for at level 3. Stored with `owners`.
     #[serde(skip)]
-    last_level2_change: ChangeNumber,
+    bases: Arc<basis::Bases>,
 }
 
 impl AccessStore {

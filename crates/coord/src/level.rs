@@ -33,7 +33,7 @@ pub(crate) const FEATURE_LEVEL_OF_OPERATIONS: FeatureLevel = FeatureLevel(2);
 pub(crate) const FEATURE_LEVEL_OF_SHARDS: FeatureLevel = FeatureLevel(2);
 
 /// The level from which shards and operations are planned outside apply.
-pub(crate) const FEATURE_LEVEL_OF_PLANNERS: FeatureLevel = FeatureLevel(3);
+pub const FEATURE_LEVEL_OF_PLANNERS: FeatureLevel = FeatureLevel(3);
 
 /// The format byte for the contents of a feature level: of log entries, peer messages, snapshots,
 /// and the stored state that is digested.
@@ -140,7 +140,6 @@ impl State {
         self.note_feature_level(level);
         if self.has_planners() && !had_planners {
             self.adopt_operations(cx);
-            self.adopt_waiting_changes();
         }
         if self.has_planners() {
             self.retire_level2_timers(cx);

@@ -17,6 +17,7 @@ mod placement;
 mod planner;
 mod reports;
 pub(crate) mod requests;
+pub(crate) mod resize;
 mod set_planner;
 pub(crate) mod sets;
 pub(crate) mod views;

@@ -109,6 +109,8 @@ pub enum RecordPart {
     Hashes,
     /// The items.
     Items,
+    /// No pieces. The answer comes once the receiver has copied all that it can of so many items.
+    Copied,
 }
 
 /// Most replicas between sender and receiver: all other voters of the largest backbone.
@@ -209,7 +211,7 @@ pub enum Lane {
 }
 
 /// Calls or answers larger than this would delay heartbeats, so they use the lane of appends.
-const VITAL_BYTES_MAX: usize = 64 * 1024;
+pub(crate) const VITAL_BYTES_MAX: usize = 64 * 1024;
 
 /// Approximate encoded size of one session and its age.
 pub(crate) const HEARD_BYTES: usize = 16;
@@ -244,6 +246,14 @@ impl PeerMessage {
                 levels.max().unwrap_or(FEATURE_LEVEL_FIRST)
             }
             Self::Relayed { message, .. } => message.feature_level(),
+            Self::AskForRecord {
+                part: RecordPart::Copied,
+                ..
+            }
+            | Self::Record {
+                part: RecordPart::Copied,
+                ..
+            } => quorate_coord::FEATURE_LEVEL_OF_PLANNERS,
             Self::AskForVote { .. }
             | Self::Vote { .. }
             | Self::Key(_)

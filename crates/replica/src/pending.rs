@@ -9,7 +9,7 @@ use quorate_types::{LogIndex, ReplicaId, SessionKey, Time};
 use crate::call::{CallId, Request, Response};
 use crate::output::Output;
 use crate::own_reply::OwnReplies;
-use crate::peer::PeerMessage;
+use crate::peer::{PeerMessage, VITAL_BYTES_MAX};
 
 /// Where a call came from, and its answer goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,11 +96,27 @@ pub(crate) struct Pending {
 
 /// Most bytes of calls or answers in one message, unless a single one is larger: frames are
 /// limited, and lanes are shared.
-const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
+pub(crate) const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
+
+/// Like [`split`], but vital items never go into a message that is too large for the vital lane.
+fn split_by_lane<T>(
+    all: Vec<T>,
+    is_vital: impl Fn(&T) -> bool,
+    size_bytes: impl Fn(&T) -> usize,
+    mut send: impl FnMut(Vec<T>),
+) {
+    if all.iter().map(&size_bytes).sum::<usize>() <= VITAL_BYTES_MAX {
+        return send(all);
+    }
+    let (vital, others) = all.into_iter().partition(is_vital);
+    split(vital, VITAL_BYTES_MAX, &size_bytes, &mut send);
+    split(others, MESSAGE_BYTES_MAX, size_bytes, send);
+}
 
 /// Splits a list into messages of limited size, in order.
 pub(crate) fn split<T>(
     all: Vec<T>,
+    bytes_max: usize,
     size_bytes: impl Fn(&T) -> usize,
     mut send: impl FnMut(Vec<T>),
 ) {
@@ -108,7 +124,7 @@ pub(crate) fn split<T>(
     let mut bytes = 0;
     for one in all {
         let more = size_bytes(&one);
-        if !together.is_empty() && bytes + more > MESSAGE_BYTES_MAX {
+        if !together.is_empty() && bytes + more > bytes_max {
             send(std::mem::take(&mut together));
             bytes = 0;
         }
@@ -173,8 +189,9 @@ impl Pending {
         out: &mut Vec<Output>,
     ) {
         for ((to, incarnation), answers) in std::mem::take(&mut self.answers) {
-            split(
+            split_by_lane(
                 answers,
+                |(_, response)| matches!(response, Response::KeptAlive { .. }),
                 |(_, response)| response.size_bytes(),
                 |answers| {
                     out.push(Output::Send {
@@ -192,8 +209,9 @@ impl Pending {
             // Calls are gathered only while a leader is known. If it changes during the step, they
             // are taken back.
             let to = leader.expect("calls are forwarded to a known leader");
-            split(
+            split_by_lane(
                 calls,
+                |(_, request)| matches!(request, Request::KeepAlive { .. }),
                 |(_, request)| request.size_bytes(),
                 |calls| {
                     out.push(Output::Send {
@@ -231,10 +249,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn vital_items_travel_apart_from_large_ones() {
+        let mut sent = Vec::new();
+        let sizes = vec![200_000, 30_000, 30_000, 200_000, 30_000];
+        split_by_lane(sizes, |it| *it == 30_000, |it| *it, |it| sent.push(it));
+        assert_eq!(sent, [vec![30_000; 2], vec![30_000], vec![200_000; 2]]);
+    }
+
+    #[test]
     fn what_is_sent_together_is_split_by_size_and_keeps_its_order() {
         let sizes = vec![600_000, 400_000, 500_000, 3_000_000, 1, 2];
         let mut sent = Vec::new();
-        split(sizes, |bytes| *bytes, |together| sent.push(together));
+        split(
+            sizes,
+            MESSAGE_BYTES_MAX,
+            |bytes| *bytes,
+            |together| sent.push(together),
+        );
         let meant = [
             vec![600_000, 400_000],
             vec![500_000],

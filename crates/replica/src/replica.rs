@@ -511,6 +511,7 @@ impl Replica {
         let all = self.silence.tell(term, &self.state, now);
         split(
             all,
+            crate::pending::MESSAGE_BYTES_MAX,
             |_| HEARD_BYTES,
             |ages_ms| {
                 out.push(Output::Send {

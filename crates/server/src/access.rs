@@ -133,6 +133,7 @@ pub const CALLS: &[(&str, Needs)] = &[
         Role(Action::Transfer),
     ),
     ("/quorate.v1.Quorate/GetOverload", Role(Action::View)),
+    ("/quorate.v1.Quorate/ResizeSet", User),
     ("/quorate.v1.Quorate/PinMode", Role(Action::Operate)),
     ("/quorate.v1.Quorate/LimitRate", Role(Action::ChangeAccess)),
     (

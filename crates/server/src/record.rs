@@ -4,6 +4,7 @@
 pub(crate) mod exchange;
 pub(crate) mod keeper;
 pub(crate) mod notes;
+mod removal;
 mod repair;
 mod retention;
 
@@ -12,7 +13,7 @@ use std::sync::Arc;
 
 use quorate_coord::State;
 use quorate_storage::{RecordFolder, RecordNames, RecordReader};
-use quorate_types::WallTime;
+use quorate_types::{ReplicaId, WallTime};
 use tokio::sync::{Notify, watch};
 
 /// What readers share with the keeper.
@@ -25,6 +26,10 @@ pub(crate) struct RecordView {
     pub(crate) names: watch::Sender<BTreeMap<u64, RecordNames>>,
     /// Whether the last check found damage that it could not repair.
     pub(crate) is_damaged: watch::Sender<bool>,
+    /// Whether the keeper is still to find or fetch what this server lacks.
+    is_copying: watch::Sender<bool>,
+    /// How many items each peer has said that it has copied.
+    copied_by: watch::Sender<BTreeMap<ReplicaId, u64>>,
     /// A reader that meets damage has the keeper check all files.
     pub(crate) alarm: Arc<Notify>,
     /// What the keeper has found by [`retention::expired_at_level2`].
@@ -38,6 +43,8 @@ impl RecordView {
             readable,
             names: watch::Sender::default(),
             is_damaged: watch::Sender::default(),
+            is_copying: watch::Sender::new(true),
+            copied_by: watch::Sender::default(),
             alarm: Arc::default(),
             expired_at_level2: watch::Sender::default(),
         }

@@ -1,7 +1,8 @@
 //! Appends the audit log's items and their hashes to the files.
 
 use std::fs::File;
-use std::io::Write;
+use std::io::{self, Seek, SeekFrom, Write};
+use std::os::unix::fs::MetadataExt;
 
 use quorate_record::hash_of;
 
@@ -13,6 +14,8 @@ use crate::record_folder::{RECORD_FILE_BYTES, RecordFolder, encode, failed, fram
 pub struct RecordFiles {
     folder: RecordFolder,
     file: Option<File>,
+    /// The number of that file's first item.
+    first: u64,
     bytes: usize,
     next: u64,
 }
@@ -35,16 +38,19 @@ impl RecordFiles {
         {
             let path = folder.path_of(first, "items");
             bytes = encode(items).len();
-            let last = File::options()
+            let mut last = File::options()
                 .append(true)
                 .open(&path)
                 .map_err(failed("open", &path))?;
             last.set_len(bytes as u64).map_err(failed("cut", &path))?;
+            last.seek(SeekFrom::End(0))
+                .map_err(failed("seek in", &path))?;
             file = Some(last);
         }
         Ok(Self {
             folder,
             file,
+            first: firsts.last().copied().unwrap_or(0),
             bytes,
             next: durable,
         })
@@ -67,6 +73,9 @@ impl RecordFiles {
         self.skip_to(number);
         if self.bytes >= RECORD_FILE_BYTES {
             self.begin_file()?;
+        } else if !self.is_in_place().unwrap_or(false) {
+            // On a failure the item is missing, which is found and repaired like other damage.
+            let _ = self.begin_file();
         }
         let frame = frame(item);
         let file = self.file.as_mut().expect("one is open, or was just begun");
@@ -76,6 +85,13 @@ impl RecordFiles {
         // A missing hash is found, reported and made again from its item.
         let _ = self.folder.write_hashes(number, &[hash_of(item)]);
         Ok(())
+    }
+
+    /// False if somebody has deleted, replaced or cut the open file.
+    fn is_in_place(&self) -> io::Result<bool> {
+        let mut file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
+        let found = self.folder.path_of(self.first, "items").metadata()?;
+        Ok(found.ino() == file.metadata()?.ino() && found.len() == file.stream_position()?)
     }
 
     /// Passes over items that this server never had, since another's snapshot replaced its state.
@@ -92,6 +108,7 @@ impl RecordFiles {
     pub fn begin_file(&mut self) -> Result<(), StorageError> {
         self.sync()?;
         (self.file, self.bytes) = (Some(self.folder.write_file(self.next, &[])?), 0);
+        self.first = self.next;
         Ok(())
     }
 
@@ -141,6 +158,17 @@ pub(crate) mod tests {
             (folder.firsts(), fs::read(&path).unwrap()),
             (vec![0], whole)
         );
+    }
+
+    #[test]
+    fn no_item_goes_into_a_file_that_is_gone() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = RecordFolder::of(dir.path());
+        write(&folder, 0..3);
+        let mut files = RecordFiles::open(folder.clone(), 3).unwrap();
+        fs::rename(&folder.0, dir.path().join("aside")).unwrap();
+        files.append(3, b"new").unwrap();
+        assert_eq!(folder.read_from(3), [b"new"]);
     }
 
     #[test]

@@ -444,6 +444,15 @@ pub enum Message {
     },
     LacksRole,
     NoReservedUser,
+    TransferLeader {
+        to: Option<u64>,
+    },
+    ResizeSet {
+        set: GroupName,
+        node: NodeName,
+        is_added: bool,
+        replicas: u32,
+    },
 }
 
 /// How an attempt at a step of an operation ended.

@@ -59,7 +59,7 @@ pub use quorate_record::{Hash, KeyHistory, Subject};
 pub use record::{ProveRecord, ProvenRecord, ReadRecord, RecordPage, RecordProof};
 pub use replica::{
     AcceptLoss, BlockedGroup, BlockedList, HostReplicas, ListBlocked, PageShards, ReleaseName,
-    ReportReplicas, RouteUpdate, SessionDown, SetHealth, ShardPage, WatchRoutes,
+    ReportReplicas, ResizeSet, RouteUpdate, SessionDown, SetHealth, ShardPage, WatchRoutes,
 };
 pub use shard::{
     CreateShards, FinishMerge, HostShards, ListShards, ReplicaView, ShardHostView, ShardList,
@@ -354,6 +354,10 @@ pub trait Api: Send + Sync + 'static {
     }
     /// Elects a leader in blocked groups, although it may lack acknowledged writes.
     async fn accept_loss(&self, _caller: Caller, _request: AcceptLoss) -> Result<Moving, ApiError> {
+        Err(ApiError::invalid("this server has no replica sets"))
+    }
+    /// Adds a named node to a set with one shard, or removes it.
+    async fn resize_set(&self, _caller: Caller, _request: ResizeSet) -> Result<Done, ApiError> {
         Err(ApiError::invalid("this server has no replica sets"))
     }
     /// Frees the name of a node and of its agent.

@@ -15,10 +15,10 @@ use crate::api::{
     NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails, OperationList,
     OperationStarted, OverloadView, PageShards, PinMode, ProveRecord, ProveTenure, ReadRecord,
     Rebalance, RecordPage, RecordProof, ReleaseName, ReportLag, ReportReplicas, ReportStep,
-    ReportTail, RequestDone, RevokeSession, RouteUpdate, ServerStatus, SessionDown, ShardList,
-    ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation, SteerDivergence,
-    SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup, TransferLeader,
-    UpdateGroup, WatchGroups, WatchItem, WatchRoutes,
+    ReportTail, RequestDone, ResizeSet, RevokeSession, RouteUpdate, ServerStatus, SessionDown,
+    ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
+    SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup,
+    TransferLeader, UpdateGroup, WatchGroups, WatchItem, WatchRoutes,
 };
 use crate::proto;
 
@@ -119,6 +119,7 @@ as_protobuf! {
     ListBlocked: ListBlockedRequest,
     BlockedList: ListBlockedReply,
     AcceptLoss: AcceptLossRequest,
+    ResizeSet: ResizeSetRequest,
     ReleaseName: ReleaseNameRequest,
     GetOverload: GetOverloadRequest,
     OverloadView: GetOverloadReply,

@@ -23,8 +23,8 @@ use crate::api::{
     NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails,
     OperationList, OperationStarted, OverloadView, PageShards, PinMode, ProveRecord, ProveTenure,
     ReadRecord, Rebalance, RecordPage, RecordProof, ReleaseName, ReportLag, ReportReplicas,
-    ReportStep, ReportTail, RequestDone, RevokeSession, RouteUpdate, ServerStatus, SessionDown,
-    ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
+    ReportStep, ReportTail, RequestDone, ResizeSet, RevokeSession, RouteUpdate, ServerStatus,
+    SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
     SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup,
     TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem, WatchRoutes,
 };
@@ -482,6 +482,10 @@ impl ApiClient {
     unary! {
         /// Elects a leader in blocked groups, although it may lack acknowledged writes.
         accept_loss(AcceptLoss) -> Moving
+    }
+    unary! {
+        /// Adds a named node to a set with one shard, or removes it.
+        resize_set(ResizeSet) -> Done
     }
     unary! {
         /// Frees the name of a node and of its agent.

@@ -440,6 +440,13 @@ impl Quorate for Service {
         unary!(self, request, list_blocked)
     }
 
+    async fn resize_set(
+        &self,
+        request: Request<proto::ResizeSetRequest>,
+    ) -> Answer<proto::MutationReply> {
+        unary!(self, request, resize_set)
+    }
+
     async fn accept_loss(
         &self,
         request: Request<proto::AcceptLossRequest>,

@@ -3,12 +3,12 @@
 use quorate_coord::{AuditCommand, Command, NameCommand};
 use quorate_keys::MemberKey;
 use quorate_record::Endorsement;
-use quorate_types::{Principal, SessionKey};
+use quorate_types::{Principal, ReplicaId, SessionKey};
 
 use crate::input::Input;
 
 pub(super) fn command(session: SessionKey, input: &mut Input<'_>) -> Command {
-    Command::Audit(match input.below(4) {
+    Command::Audit(match input.below(5) {
         0 => return Command::Names(NameCommand::Adopt { session }),
         1 => AuditCommand::DownloadSnapshot,
         2 => AuditCommand::Denied {
@@ -16,6 +16,7 @@ pub(super) fn command(session: SessionKey, input: &mut Input<'_>) -> Command {
             call: input.text(),
             count: input.below(3),
         },
+        3 => AuditCommand::TransferLeader(Some(ReplicaId(input.below(4)))),
         _ => {
             let key = MemberKey::from_seed(&[input.u8(); 32]);
             let (count, signature) = (input.u8().into(), key.sign(b"quorate keys\n"));

@@ -12,12 +12,18 @@ use crate::input::Input;
 impl World {
     pub(super) fn replica_command(&self, input: &mut Input<'_>) -> Command {
         let session = self.session(input);
-        Command::Shards(match input.below(8) {
+        Command::Shards(match input.below(9) {
             0 => {
                 return Command::Names(NameCommand::Release {
                     node: Self::node(input),
                 });
             }
+            8 => ShardCommand::Resize(quorate_coord::Resize {
+                set: Self::set(input),
+                node: Self::node(input),
+                is_added: input.below(2) == 0,
+                replicas: u32::from(input.u8() % 5),
+            }),
             1 => ShardCommand::AcceptLoss {
                 name: if input.below(2) == 0 {
                     Self::set(input)

@@ -11,7 +11,7 @@ use quorate_agent::database::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, node_of, settin
 use quorate_client::api::{AgentDetail, GroupDetail};
 use quorate_client::{
     ApiErrorKind, Client, ElectionPolicy, GroupName, GroupSpec, NodeHealth, NodeName,
-    ReplicaStatus, ShardOrder, ShardSpec,
+    ReplicaStatus, ShardSpec,
 };
 
 use crate::args::Careful;
@@ -377,7 +377,7 @@ async fn check_dispensable(
     Err(Failure::new(Code::Failed, message).with_hint(hint).into())
 }
 
-/// Adds or removes a node. Each part is idempotent, so the command may be repeated.
+/// Adds or removes a node. The command may be repeated.
 async fn resize(
     context: &Context,
     args: &NodeArgs,
@@ -397,7 +397,7 @@ async fn resize(
         .iter()
         .filter(|(it, status)| *it != node && *status != ReplicaStatus::Leaving);
     let count = others.count() as u32 + u32::from(is_added);
-    let next = sized(spec.clone(), count, acks_of(&spec))?;
+    sized(spec.clone(), count, acks_of(&spec))?;
     if !is_added {
         check_dispensable(&client, &node, &replicas, acks_of(&spec)).await?;
     }
@@ -412,37 +412,16 @@ async fn resize(
     context
         .confirm(args.set.careful, &format!("Do you want to {what}?"))
         .await?;
-    let hosts = client.list_shards(None).await?.hosts;
-    // The servers might choose another waiting agent, and overwrite its data.
-    let suffix = node_of("", set.name.as_str());
-    for host in hosts.iter().filter(|it| !it.is_drained && it.node != node) {
-        if host.node.as_str().ends_with(&suffix) && replicas.iter().all(|it| it.0 != host.node) {
-            let node = host.node.clone();
-            client.steer_shards(ShardOrder::Drain { node }).await?;
+    // An agent that has just started is listed a moment before it offers its database.
+    let began = Instant::now();
+    while is_added && began.elapsed() < context.timeout() {
+        let hosts = client.list_shards(None).await?.hosts;
+        if hosts.iter().any(|it| it.node == node && !it.is_away) {
+            break;
         }
+        tokio::time::sleep(LOOK_INTERVAL).await;
     }
-    // Draining comes first, or the servers would choose which replica goes.
-    if hosts
-        .iter()
-        .any(|it| it.node == node && it.is_drained == is_added)
-    {
-        let node = node.clone();
-        client
-            .steer_shards(if is_added {
-                ShardOrder::Fill { node }
-            } else {
-                ShardOrder::Drain { node }
-            })
-            .await?;
-    }
-    if next != spec {
-        client
-            .steer_shards(ShardOrder::Change {
-                set: set.name.clone(),
-                spec: next,
-            })
-            .await?;
-    }
+    client.resize_set(&set.name, &node, is_added, count).await?;
     Ok(Some((set, node)))
 }
 

@@ -163,6 +163,12 @@ async fn ask_all(context: &Context, members_too: bool) -> anyhow::Result<Vec<Ask
         .iter()
         .filter_map(|s| Some(format!("{}: {}", s.endpoint, s.error.as_ref()?)))
         .collect();
+    if errors.iter().any(|it| it.contains("authentication failed")) {
+        let failure = Failure::usage("the servers refuse this user's name or password");
+        return Err(failure
+            .with_hint("check --user and QUORATE_PASSWORD")
+            .into());
+    }
     Err(Failure::new(
         Code::Unavailable,
         format!("no server answers: {}", errors.join("; ")),

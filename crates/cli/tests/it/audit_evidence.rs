@@ -178,7 +178,7 @@ fn at_names_the_leader_or_says_that_it_cannot_and_an_outage_shifts_no_date() {
         line["node"] == "n1" && line["tenure"].is_u64() && line["token"].is_u64(),
         "{line}"
     );
-    at(&cluster, "1h").fails(3, "does not say who led");
+    at(&cluster, "1h").fails(3, "does not cover");
 
     (0..3).for_each(|it| cluster.kill_server(it));
     holder.kill();
@@ -192,6 +192,16 @@ fn at_names_the_leader_or_says_that_it_cannot_and_an_outage_shifts_no_date() {
             .filter(|it| it["kind"] == "tenure_ended")
     });
     assert!(ended["at_ms"].as_u64().unwrap() >= back_ms, "{ended}");
+    cluster.run(&["transfer-leader"]).ok();
+    assert!(
+        cluster
+            .run(&["audit", "elections"])
+            .ok()
+            .contains("move the servers' leader")
+    );
     cluster.run(&["audit", "off"]).ok();
+    cluster
+        .run(&["audit", "elections", "--at", "0s"])
+        .fails(3, "it was off");
     at(&cluster, "0s").fails(3, "it was off");
 }

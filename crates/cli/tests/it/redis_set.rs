@@ -34,6 +34,8 @@ pub(crate) struct Set {
     pub(crate) cluster: Cluster,
     /// For `redis-cli`.
     pub(crate) flags: Vec<String>,
+    /// For the agents.
+    pub(crate) environment: Vec<(&'static str, &'static str)>,
 }
 
 impl Set {
@@ -53,6 +55,7 @@ impl Set {
             nodes,
             cluster,
             flags,
+            environment: Vec::new(),
         };
         for n in 0..count {
             std::fs::create_dir(&set.nodes[n].home).unwrap();
@@ -107,6 +110,7 @@ impl Set {
         node.agent = Some(Process::spawn(
             command
                 .current_dir(&node.home)
+                .envs(self.environment.clone())
                 .env("STATE_DIRECTORY", &node.home),
         ));
     }

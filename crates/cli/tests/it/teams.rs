@@ -269,3 +269,66 @@ fn an_approval_counts_the_tenure_and_the_outage_that_came_meanwhile() {
     teams.shows("why jobs/1", "active, n1");
     assert_ne!(teams.run("ann", "approvals approve 2").code, 0);
 }
+
+#[test]
+fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
+    if !crate::redis_set::has_redis() {
+        return;
+    }
+    let mut set = crate::redis_set::Set::prepare(4);
+    set.environment = vec![("QUORATE_USER", "db"), ("QUORATE_PASSWORD", "pw")];
+    for (user, role) in [("ada", "admin"), ("ann", "approver"), ("db", "node")] {
+        set.cluster.run(&["access", "grant", user, role]).ok();
+        fed(
+            &mut set.cluster.quorate(&["access", "set-password", user]),
+            "pw",
+        )
+        .ok();
+    }
+    let endpoints = set.cluster.endpoints().join(",");
+    let by = |user, words: &str| {
+        let mut command = crate::harness::quorate();
+        command
+            .args([
+                "--endpoints",
+                &endpoints,
+                "--timeout",
+                "30s",
+                "--user",
+                user,
+            ])
+            .args(words.split(' '))
+            .env("QUORATE_PASSWORD", "pw");
+        command
+    };
+    let until = |words, holds: &dyn Fn(&str) -> bool| {
+        eventually(words, || {
+            holds(&run(&mut by("ada", words)).ok()).then_some(())
+        });
+    };
+    run(&mut by("ada", "access enable")).ok();
+    for n in 0..4 {
+        if n == 3 {
+            run(&mut by("ada", "redis create db --primary n0")).ok();
+            eventually("all is well", || {
+                (run(&mut by("ada", "redis status db")).code == 0).then_some(())
+            });
+            set.write(0, "first");
+            run(&mut by("ada", "access require drain --approvals 1")).ok();
+            assert_ne!(run(&mut by("ada", "redis remove db n2")).code, 0);
+        }
+        set.start_redis(n);
+        set.spawn_agent(n);
+        until("op agents", &|it| it.contains(&format!("n{n}.db")));
+    }
+    until("node list", &|it| it.contains("n3.db"));
+    run(&mut by("ann", "approvals approve 1")).ok();
+    until("shards show db/0000", &|it| !it.contains("n2.db"));
+    assert_eq!(set.redis(3, &["get", "first"]), "");
+
+    fed(&mut by("ada", "access set-password db"), "other").ok();
+    until("op agents", &|it| !it.contains("n0.db"));
+    // Nothing is to happen, for longer than the primary's lease.
+    std::thread::sleep(std::time::Duration::from_secs(4));
+    set.write(0, "second");
+}

@@ -3,7 +3,7 @@
 use quorate_types::{GroupName, NodeName, ReplicaReport, Revision, SessionKey};
 use quorate_wire::api::{
     AcceptLoss, BlockedList, Done, Freshness, HostReplicas, ListBlocked, Moving, PageShards,
-    ReleaseName, ReportReplicas, RequestDone, SetHealth, ShardPage,
+    ReleaseName, ReportReplicas, RequestDone, ResizeSet, SetHealth, ShardPage,
 };
 
 use super::Client;
@@ -35,6 +35,25 @@ impl Client {
         self.change(&what, |api, mutation, timeout| {
             let request = AcceptLoss::new(mutation, name.clone(), seen);
             async move { api.accept_loss(request, timeout).await }
+        })
+        .await
+    }
+
+    /// Adds a named node to a set with one shard, or removes it, so that the set has `replicas`. Its
+    /// other spare hosts are drained in the same change.
+    ///
+    /// # Errors
+    /// `Invalid`: the set would have another number of replicas, or too few to confirm a write.
+    pub async fn resize_set(
+        &self,
+        set: &GroupName,
+        node: &NodeName,
+        is_added: bool,
+        replicas: u32,
+    ) -> Result<Done, Error> {
+        self.change(&format!("resize {set:?}"), |api, mutation, timeout| {
+            let request = ResizeSet::new(mutation, set.clone(), node.clone(), is_added, replicas);
+            async move { api.resize_set(request, timeout).await }
         })
         .await
     }

@@ -111,6 +111,12 @@ pub(crate) fn commands() -> Vec<Command> {
             name: set(),
             seen: Revision(9),
         }),
+        Command::Shards(ShardCommand::Resize(quorate_coord::Resize {
+            set: set(),
+            node: node().name,
+            is_added: true,
+            replicas: 4,
+        })),
         Command::Names(NameCommand::Release { node: node().name }),
         Command::Overload(OverloadCommand::Begin {
             server: ReplicaId(2),
@@ -146,7 +152,7 @@ pub(crate) fn commands() -> Vec<Command> {
     .collect()
 }
 
-fn audit_commands() -> [AuditCommand; 3] {
+fn audit_commands() -> [AuditCommand; 4] {
     let key = quorate_keys::MemberKey::from_seed(&[1; 32]);
     let mut history = quorate_record::KeyHistory::default();
     history.add(ReplicaId(1), key.public());
@@ -158,6 +164,7 @@ fn audit_commands() -> [AuditCommand; 3] {
         },
         AuditCommand::DownloadSnapshot,
         AuditCommand::Endorse(Box::new((key.public(), history.due_from(&key).unwrap()))),
+        AuditCommand::TransferLeader(Some(ReplicaId(2))),
     ]
 }
 

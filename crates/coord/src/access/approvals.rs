@@ -250,6 +250,7 @@ impl State {
             .waiting_changes(now)
             .filter(|(number, it)| self.has_lapsed(*number, it, envelope.wall));
         let lapsed: BTreeSet<_> = lapsed.map(|(number, _)| number).collect();
+        let basis = self.has_planners().then(|| self.basis_of(&change));
         let store = Arc::make_mut(&mut self.access.approvals);
         store
             .waiting
@@ -281,6 +282,9 @@ impl State {
                 approved_by: BTreeSet::new(),
             };
             store.waiting.insert(store.last, waiting);
+            let bases = Arc::make_mut(&mut self.access.bases);
+            bases.retain(|number, _| store.waiting.contains_key(number));
+            bases.extend(basis.map(|it| (store.last, it)));
             cx.changed = true;
             (store.last, rule.approvals)
         };
@@ -291,20 +295,14 @@ impl State {
         })
     }
 
-    /// Changes that wait when level 3 begins keep the deadline they were given, in cluster time.
-    pub(crate) fn adopt_waiting_changes(&mut self) {
-        self.access.last_level2_change = self.access.approvals.last;
-    }
-
-    /// Whether a change can no longer be approved, from feature level 3 on. Cluster time skips
-    /// outages, so the wall clock counts too.
+    /// Whether a change can no longer be approved. Cluster time skips outages, so the wall clock
+    /// counts too. A change from before level 3 has only its deadline in cluster time.
     #[must_use]
     pub fn has_lapsed(&self, number: ChangeNumber, waiting: &WaitingChange, now: WallTime) -> bool {
         let waited_ms = now.0.saturating_sub(waiting.asked_at.0);
-        let is_overdue = number > self.access.last_level2_change
-            && waiting.asked_at.0 > 0
-            && waited_ms > waiting.rule.within_ms;
-        self.has_planners() && (is_overdue || self.may_take_new_host(waiting))
+        let is_overdue = waiting.asked_at.0 > 0 && waited_ms > waiting.rule.within_ms;
+        let basis = self.access.bases.get(&number);
+        basis.is_some_and(|it| is_overdue || *it != self.basis_of(&waiting.change))
     }
 
     /// Whether a user may approve a change that another one asked for.

@@ -10,6 +10,7 @@ use super::approvals::{AskedChange, WaitingChange};
 use super::permissions::{Needs, common_prefix};
 use crate::command::{Command, Envelope, RequestKey};
 use crate::operations::command::OperationCommand;
+use crate::shards::command::ShardCommand;
 use crate::state::State;
 
 /// A holder cannot be expected to hand over in less time.
@@ -100,34 +101,6 @@ impl State {
         }
     }
 
-    /// Whether a change adds replicas to a set that has got a spare host since. A database there
-    /// would lose its data, and nobody has approved that.
-    pub(super) fn may_take_new_host(&self, waiting: &WaitingChange) -> bool {
-        let AskedChange::Command(command) = &waiting.change else {
-            return false;
-        };
-        let Command::SteerShards {
-            order: ShardOrder::Change { set, spec },
-        } = &**command
-        else {
-            return false;
-        };
-        let is_new = |node| {
-            let session = self.node(node).and_then(|it| self.session(it.session?));
-            session.is_some_and(|it| it.opened_at.plus_ms(waiting.rule.within_ms) > waiting.until)
-        };
-        let is_spare = |node| {
-            !self
-                .shards()
-                .any(|(_, it)| it.set == *set && it.wanted().any(|it| it == node))
-        };
-        self.shard_sets()
-            .any(|(name, it)| name == set && it.spec.replicas < spec.replicas)
-            && self.shard_hosts().any(|(node, it)| {
-                it.sets.contains(set) && !it.is_drained && is_new(node) && is_spare(node)
-            })
-    }
-
     /// The actions whose effect a command has, beside the one that it is named for.
     fn side_effects(&self, envelope: &Envelope) -> Vec<Action> {
         let only_if = |holds: bool, action: Action| Vec::from_iter(holds.then_some(action));
@@ -152,6 +125,7 @@ impl State {
             Command::SteerShards {
                 order: ShardOrder::Drain { .. },
             } => vec![Action::Drain],
+            Command::Shards(ShardCommand::Resize(it)) => only_if(!it.is_added, Action::Drain),
             Command::RevokeLease { .. } => {
                 only_if(self.ends_foreign_lease(envelope), Action::RevokeSession)
             }

@@ -4,9 +4,7 @@
 use imbl::{OrdMap, OrdSet};
 use quorate_record::Subject;
 use quorate_text::Message;
-use quorate_types::{
-    Action, ChangeNumber, ClusterTime, FeatureLevel, NodeName, Principal, SessionKey,
-};
+use quorate_types::{Action, ClusterTime, FeatureLevel, NodeName, Principal, SessionKey};
 use serde::{Deserialize, Serialize};
 
 use super::permissions::Needs;
@@ -59,15 +57,15 @@ impl Owners {
 
 impl AccessStore {
     /// What level 3 adds to a snapshot.
-    pub(crate) fn level3_part(&self) -> (&Owners, ChangeNumber) {
-        (&self.owners, self.last_level2_change)
+    pub(crate) fn level3_part(&self) -> (&Owners, &super::basis::Bases) {
+        (&self.owners, &self.bases)
     }
 
-    pub(crate) fn load_level3_part(&mut self, (mut owners, last_change): (Owners, ChangeNumber)) {
+    pub(crate) fn load_level3_part(&mut self, (mut owners, bases): (Owners, super::basis::Bases)) {
         let ages = owners.by_name.iter();
         owners.by_age = ages.map(|(name, it)| (it.used_at, name.clone())).collect();
         self.owners = owners;
-        self.last_level2_change = last_change;
+        self.bases = bases.into();
     }
 }
 

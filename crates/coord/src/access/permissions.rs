@@ -146,6 +146,7 @@ impl State {
             Command::CreateShards { set, .. } => Some(format!("{set}/")),
             Command::SteerShards { order } => Some(self.order_scope(order)),
             Command::Shards(ShardCommand::AcceptLoss { name, .. }) => Some(self.scope_of(name)),
+            Command::Shards(ShardCommand::Resize(it)) => Some(format!("{}/", it.set)),
             _ => None,
         }
     }

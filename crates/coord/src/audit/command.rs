@@ -3,7 +3,7 @@
 use quorate_keys::PublicKey;
 use quorate_record::{Endorsement, Subject};
 use quorate_text::Message;
-use quorate_types::{FeatureLevel, Principal};
+use quorate_types::{FeatureLevel, Principal, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 use crate::access::permissions::Needs;
@@ -29,6 +29,8 @@ pub enum AuditCommand {
     DownloadSnapshot,
     /// A server vouches for the history of the servers' keys.
     Endorse(Box<(PublicKey, Endorsement)>),
+    /// The caller asks to move the servers' leader, perhaps to a certain server.
+    TransferLeader(Option<ReplicaId>),
 }
 
 impl Subcommand for AuditCommand {
@@ -50,6 +52,12 @@ impl Subcommand for AuditCommand {
                 Some((Message::Denied { user, call, count }, subjects))
             }
             Self::DownloadSnapshot => Some((Message::DownloadSnapshot, Vec::new())),
+            Self::TransferLeader(to) => Some((
+                Message::TransferLeader {
+                    to: to.map(|it| it.0),
+                },
+                vec![Subject::Servers],
+            )),
             Self::Endorse(_) => None,
         }
     }
@@ -59,7 +67,7 @@ impl Subcommand for AuditCommand {
             Self::Denied { user, call, .. } => {
                 user.as_ref().map_or(0, |it| it.as_str().len()) + call.len()
             }
-            Self::DownloadSnapshot => 0,
+            Self::DownloadSnapshot | Self::TransferLeader(_) => 0,
             Self::Endorse(_) => size_of::<(PublicKey, Endorsement)>(),
         }
     }

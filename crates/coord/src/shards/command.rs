@@ -8,6 +8,7 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use super::actions::ShardAction;
+use super::resize::Resize;
 use crate::access::permissions::Needs;
 use crate::command::{Envelope, Subcommand};
 use crate::context::Context;
@@ -44,6 +45,8 @@ pub enum ShardCommand {
         /// The revision at which the operator saw what may be lost.
         seen: Revision,
     },
+    /// Adds or removes a named node.
+    Resize(Resize),
 }
 
 impl Subcommand for ShardCommand {
@@ -52,13 +55,15 @@ impl Subcommand for ShardCommand {
             Self::Planned(_)
             | Self::HostReplicas { .. }
             | Self::Report { .. }
-            | Self::AcceptLoss { .. } => FEATURE_LEVEL_OF_PLANNERS,
+            | Self::AcceptLoss { .. }
+            | Self::Resize(_) => FEATURE_LEVEL_OF_PLANNERS,
         }
     }
 
     fn needs(&self) -> Needs<'_> {
         match self {
             Self::Planned(_) => Needs::Nothing,
+            Self::Resize(it) => Needs::Right(Action::Operate, it.set.as_str()),
             Self::HostReplicas { session, .. } | Self::Report { session, .. } => {
                 Needs::Session(*session)
             }
@@ -69,6 +74,24 @@ impl Subcommand for ShardCommand {
     fn audit(&self) -> Option<(Message, Vec<Subject>)> {
         match self {
             Self::Planned(_) | Self::HostReplicas { .. } | Self::Report { .. } => None,
+            Self::Resize(resize) => {
+                let Resize {
+                    set,
+                    node,
+                    is_added,
+                    replicas,
+                } = resize.clone();
+                let subjects = vec![Subject::Group(set.clone()), Subject::Node(node.clone())];
+                Some((
+                    Message::ResizeSet {
+                        set,
+                        node,
+                        is_added,
+                        replicas,
+                    },
+                    subjects,
+                ))
+            }
             Self::AcceptLoss { name, .. } => {
                 let subjects = vec![Subject::Group(name.clone())];
                 Some((Message::AcceptLoss { name: name.clone() }, subjects))
@@ -84,6 +107,7 @@ impl Subcommand for ShardCommand {
             }
             Self::Report { reports, .. } => reports.iter().map(report_bytes).sum(),
             Self::AcceptLoss { name, .. } => name.as_str().len(),
+            Self::Resize(it) => it.set.as_str().len() + it.node.as_str().len(),
         }
     }
 
@@ -91,7 +115,9 @@ impl Subcommand for ShardCommand {
         match self {
             Self::Planned(actions) => actions.len(),
             Self::Report { reports, .. } => reports.len(),
-            Self::HostReplicas { .. } | Self::AcceptLoss { .. } => state.shards.shards.len(),
+            Self::HostReplicas { .. } | Self::AcceptLoss { .. } | Self::Resize(_) => {
+                state.shards.shards.len()
+            }
         }
     }
 
@@ -110,6 +136,7 @@ impl Subcommand for ShardCommand {
                 state.report_replicas(cx, &envelope.principal, *session, reports)
             }
             Self::AcceptLoss { name, seen } => state.accept_loss(cx, name, *seen),
+            Self::Resize(resize) => state.resize_set(cx, resize),
         }
     }
 }

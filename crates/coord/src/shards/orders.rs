@@ -122,6 +122,10 @@ impl State {
         Self::done()
     }
 
+    pub(crate) fn shard_spec(&self, set: &GroupName) -> Option<&ShardSpec> {
+        self.shards.sets.get(set).map(|it| &it.spec)
+    }
+
     pub(super) fn shards_of(&self, set: &GroupName) -> Vec<GroupId> {
         let shards = self.shards.shards.iter().filter(|(_, it)| it.set == *set);
         shards.map(|(id, _)| *id).collect()
@@ -136,7 +140,7 @@ impl State {
         deleted.expect("a shard's group is there, and deleted only here");
     }
 
-    fn drain_host(
+    pub(super) fn drain_host(
         &mut self,
         cx: &mut Context<'_>,
         node: &NodeName,
@@ -154,7 +158,7 @@ impl State {
         Ok(())
     }
 
-    fn change_shards(
+    pub(super) fn change_shards(
         &mut self,
         cx: &mut Context<'_>,
         name: &GroupName,

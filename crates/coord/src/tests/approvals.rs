@@ -398,3 +398,20 @@ fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss()
     world.by("otto", update(spec(2, 5))).unwrap();
     waits(&world.by("otto", update(spec(1, 5))));
 }
+
+#[test]
+fn a_waiting_change_does_not_outlive_its_group() {
+    let mut world = governed();
+    let create = || Command::CreateGroups {
+        groups: vec![(group("jobs/9"), GroupSpec::default())],
+    };
+    world.by("otto", create()).unwrap();
+    let [first, second] = ["otto", "ada"].map(|by| waits(&world.by(by, delete("jobs/9"))));
+    world.approve("amy", first).unwrap();
+    world.approve("abe", first).unwrap();
+    world.by("otto", create()).unwrap();
+    assert_eq!(
+        world.approve("amy", second),
+        Err(Rejection::UnknownChange { change: second })
+    );
+}

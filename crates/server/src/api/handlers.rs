@@ -286,6 +286,9 @@ impl Api for ServerApi {
                 format!("server {to} is not a member; the members are {members:?}"),
             ));
         }
+        self.state
+            .record_transfer(caller.principal, request.to)
+            .await;
         match self
             .state
             .calls
@@ -607,6 +610,17 @@ impl Api for ServerApi {
         request: api::ListBlocked,
     ) -> Result<api::BlockedList, ApiError> {
         self.state.list_blocked(&caller, request).await
+    }
+
+    async fn resize_set(&self, caller: Caller, request: api::ResizeSet) -> Result<Done, ApiError> {
+        let resize = quorate_coord::Resize {
+            set: request.set,
+            node: request.node,
+            is_added: request.is_added,
+            replicas: request.replicas,
+        };
+        let command = Command::Shards(quorate_coord::ShardCommand::Resize(resize));
+        self.state.done(&caller, request.mutation, command).await
     }
 
     async fn accept_loss(

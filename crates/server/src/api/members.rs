@@ -16,6 +16,8 @@ impl ApiState {
         change: MemberChange,
         dry_run: bool,
     ) -> Result<Arc<Configuration>, ApiError> {
+        let checked = self.check_audit_copy(&change).await;
+        checked.map_err(|why| ApiError::new(ApiErrorKind::MembershipRefused, why))?;
         let change = Box::new(change);
         match self
             .calls

@@ -223,6 +223,19 @@ impl ApiState {
         Ok(Some(hashes.iter().flat_map(|hash| hash.0).collect()))
     }
 
+    /// Records who asks to move the servers' leader. The move goes on without that, since it is the
+    /// way out from a leader that cannot commit.
+    pub(crate) async fn record_transfer(
+        &self,
+        user: Principal,
+        to: Option<quorate_types::ReplicaId>,
+    ) {
+        if self.publisher.version().state.is_recorded() {
+            let recording = self.propose_as(user, Command::Audit(AuditCommand::TransferLeader(to)));
+            let _ = tokio::time::timeout(std::time::Duration::from_secs(1), recording).await;
+        }
+    }
+
     /// Records that a user downloads a snapshot. Without that, the download must not begin.
     pub(crate) async fn record_download(&self, state: &State, user: Principal) -> bool {
         let command = Command::Audit(AuditCommand::DownloadSnapshot);

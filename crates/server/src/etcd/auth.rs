@@ -170,11 +170,14 @@ impl Auth for Etcd {
         let Some(key) = auth.token_key() else {
             return Err(errors::of_auth(&AuthError::NotEnabled));
         };
-        let stored = match auth.user(&name) {
-            Some(user) => Some(user.password.clone().ok_or_else(no_password)?),
-            None => None,
-        };
-        if !self.passwords.matches(&name, password, stored).await? {
+        let stored = auth.user(&name).map(|it| it.password.clone());
+        let has_no_password = stored.as_ref().is_some_and(Option::is_none);
+        if has_no_password
+            || !self
+                .passwords
+                .matches(&name, password, stored.flatten())
+                .await?
+        {
             tracing::info!(user = name, "a user failed to authenticate");
             // An unknown name may be a password in the wrong field.
             let user = auth
@@ -184,7 +187,11 @@ impl Auth for Etcd {
                 &user.unwrap_or_else(crate::tls::anonymous),
                 "a login with a wrong name or password",
             );
-            return Err(failed());
+            return Err(if has_no_password {
+                no_password()
+            } else {
+                failed()
+            });
         }
         let ttl = self.passwords.token_ttl();
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);

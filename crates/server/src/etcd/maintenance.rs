@@ -244,11 +244,13 @@ impl Maintenance for Etcd {
         &self,
         request: Request<pb::MoveLeaderRequest>,
     ) -> Result<Response<pb::MoveLeaderResponse>, Status> {
-        self.check_admin(&self.caller(&request)?)?;
+        let caller = self.caller(&request)?;
+        self.check_admin(&caller)?;
         let to = ReplicaId(request.get_ref().target_id);
         if self.api.role.borrow().role != Role::Leader {
             return Err(Status::failed_precondition("etcdserver: not leader"));
         }
+        self.api.record_transfer(caller.sharer(), Some(to)).await;
         match self
             .api
             .calls

@@ -44,6 +44,9 @@ pub(crate) struct Fetcher {
 }
 
 fn read(reader: &RecordReader, part: RecordPart, from: u64) -> Pieces {
+    if part == RecordPart::Copied {
+        return (from, Vec::new());
+    }
     if part == RecordPart::Hashes {
         let count = reader.tree.size().saturating_sub(from).min(HASHES_TOGETHER);
         return (
@@ -103,6 +106,15 @@ impl Exchange {
                     self.clone().answer((peer, part, from)),
                 )));
             }
+            PeerMessage::Record {
+                part: RecordPart::Copied,
+                from,
+                ..
+            } => {
+                self.view
+                    .copied_by
+                    .send_modify(|all| all.extend([(peer, from)]));
+            }
             // It came too late if nobody waits.
             PeerMessage::Record {
                 part,
@@ -118,6 +130,9 @@ impl Exchange {
     }
 
     async fn answer(self, (peer, part, from): Question) {
+        if part == RecordPart::Copied {
+            self.view.copied(&self.publisher, from).await;
+        }
         if let Some(reader) = self.view.reader(&self.publisher.version().state).await {
             let (first, pieces) = blocking(&reader, move |it| read(it, part, from)).await;
             self.peers.send(

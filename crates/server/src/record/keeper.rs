@@ -80,6 +80,7 @@ impl Keeper {
                 tracing::error!(%error, "cannot write the audit log's folder `record`");
                 false
             });
+            view.is_copying.send_replace(false);
             metrics.audit_damaged.set(f64::from(!is_whole));
             if view.is_damaged.send_replace(!is_whole) && is_whole {
                 tracing::info!("the audit log is whole again");
@@ -123,6 +124,10 @@ impl Keeper {
             it.prove_continuation(it.tree.size()).is_some()
         })
         .await;
+        self.exchange
+            .view
+            .is_copying
+            .send_modify(|it| *it |= !has_root);
         // The hashes of deleted items are checked only here.
         let needs_hashes = self.checked.is_empty() || !has_root;
         if (needs_hashes || !self.find_damage(&reader, expired).await?.is_empty())

@@ -191,3 +191,19 @@ extensible! {
         health: Vec<SetHealth>,
     }
 }
+
+extensible! {
+    /// Adds a named node to a set with one shard, or removes it.
+    ResizeSet {
+        /// The part that all changes have.
+        mutation: Mutation,
+        /// The set.
+        set: GroupName,
+        /// The node, which hosts no other set.
+        node: NodeName,
+        /// Whether it joins or leaves.
+        is_added: bool,
+        /// How many replicas the set has afterwards.
+        replicas: u32,
+    }
+}

@@ -12,7 +12,8 @@ use super::{
 };
 use crate::api::{
     AcceptLoss, ApiError, BlockedGroup, BlockedList, HostReplicas, ListBlocked, PageShards,
-    ReleaseName, ReportReplicas, RequestDone, RouteUpdate, SetHealth, ShardPage, WatchRoutes,
+    ReleaseName, ReportReplicas, RequestDone, ResizeSet, RouteUpdate, SetHealth, ShardPage,
+    WatchRoutes,
 };
 use crate::proto;
 
@@ -192,5 +193,24 @@ both_ways!(
         shards: it.shards.into_iter().map(view_to).collect(),
         next_slot: it.next_slot,
         health: it.health.into_iter().map(Into::into).collect(),
+    }
+);
+
+both_ways!(
+    ResizeSet,
+    ResizeSetRequest,
+    |it| Self::new(
+        mutation(it.mutation)?,
+        group_name(&it.set)?,
+        node_name(&it.node)?,
+        it.is_added,
+        it.replicas
+    ),
+    |it| Self {
+        mutation: mutation_to(it.mutation),
+        set: it.set.into(),
+        node: it.node.into(),
+        is_added: it.is_added,
+        replicas: it.replicas,
     }
 );

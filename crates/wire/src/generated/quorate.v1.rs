@@ -2870,6 +2870,19 @@ pub struct AcceptLossRequest {
     pub seen: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ResizeSetRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(string, tag = "2")]
+    pub set: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(bool, tag = "4")]
+    pub is_added: bool,
+    #[prost(uint32, tag = "5")]
+    pub replicas: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReleaseNameRequest {
     #[prost(message, optional, tag = "1")]
     pub mutation: ::core::option::Option<Mutation>,
@@ -4279,6 +4292,29 @@ pub mod quorate_client {
                 .insert(GrpcMethod::new("quorate.v1.Quorate", "AcceptLoss"));
             self.inner.unary(req, path, codec).await
         }
+        /// Adds a named node to a set with one shard, or removes it, in one change. Other spare hosts of
+        /// the set are drained, and as many replicas as before must confirm a write.
+        pub async fn resize_set(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ResizeSetRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ResizeSet",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ResizeSet"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Frees the name of a node and of its agent for their next user.
         pub async fn release_name(
             &mut self,
@@ -4944,6 +4980,12 @@ pub mod quorate_server {
             &self,
             request: tonic::Request<super::AcceptLossRequest>,
         ) -> std::result::Result<tonic::Response<super::RebalanceReply>, tonic::Status>;
+        /// Adds a named node to a set with one shard, or removes it, in one change. Other spare hosts of
+        /// the set are drained, and as many replicas as before must confirm a write.
+        async fn resize_set(
+            &self,
+            request: tonic::Request<super::ResizeSetRequest>,
+        ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
         /// Frees the name of a node and of its agent for their next user.
         async fn release_name(
             &self,
@@ -7234,6 +7276,49 @@ pub mod quorate_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AcceptLossSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ResizeSet" => {
+                    #[allow(non_camel_case_types)]
+                    struct ResizeSetSvc<T: Quorate>(pub Arc<T>);
+                    impl<T: Quorate> tonic::server::UnaryService<super::ResizeSetRequest>
+                    for ResizeSetSvc<T> {
+                        type Response = super::MutationReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ResizeSetRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::resize_set(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ResizeSetSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -46,12 +46,29 @@ async fn coverage(client: &Client, range: Range<u64>, at: WallTime) -> anyhow::R
     Ok(coverage)
 }
 
-fn unknown(why: &str) -> anyhow::Error {
+pub(super) fn unknown(why: &str) -> anyhow::Error {
     Failure::new(
         Code::NotFound,
-        format!("the audit log does not say who led then: {why}"),
+        format!("the audit log does not cover that time: {why}"),
     )
     .into()
+}
+
+/// The first item that matters for a time, and whether the log has all tenures from there on. Fails
+/// if the log knows nothing of that time.
+pub(super) async fn covered_from(
+    client: &Client,
+    range: Range<u64>,
+    at: WallTime,
+) -> anyhow::Result<(u64, bool)> {
+    if at.0 > super::now().0 + CLOCK_SKEW_MS {
+        return Err(unknown("that time is in the future"));
+    }
+    match coverage(client, range.clone(), at).await? {
+        Coverage::None => Err(unknown("it was off")),
+        Coverage::Changes => Ok((range.start, false)),
+        Coverage::All(from) => Ok((from, true)),
+    }
 }
 
 pub(super) async fn show(
@@ -61,14 +78,7 @@ pub(super) async fn show(
     about: Option<&Subject>,
     at: WallTime,
 ) -> anyhow::Result<u8> {
-    if at.0 > super::now().0 + CLOCK_SKEW_MS {
-        return Err(unknown("that time is in the future"));
-    }
-    let (from, has_all) = match coverage(client, range.clone(), at).await? {
-        Coverage::None => return Err(unknown("it was off")),
-        Coverage::Changes => (range.start, false),
-        Coverage::All(from) => (from, true),
-    };
+    let (from, has_all) = covered_from(client, range.clone(), at).await?;
     let mut newest = BTreeMap::new();
     let follow = |line: Line| {
         if let Some(group) = line.facts.group.clone().filter(|_| line.at_ms <= at.0) {

@@ -155,6 +155,13 @@ pub(super) async fn show(
 ) -> anyhow::Result<u8> {
     let client = context.client()?;
     let log = summary(&client).await?;
+    if when.from_item > log.size {
+        let message = format!(
+            "--from-item is {}, but the audit log has {} items",
+            when.from_item, log.size
+        );
+        return Err(Failure::new(Code::NotFound, message).into());
+    }
     let mut range = when.from_item.max(log.complete_from)..log.size;
     if let Some(since) = when.since {
         range.start = first_since(&client, range.clone(), since).await?;
@@ -173,6 +180,11 @@ pub(super) async fn show(
     let kept = when.from_item.max(log.complete_from)..log.size;
     note_gaps(&client, kept, &times).await?;
     let wants_leader = when.at.is_some() && about == Some(Subject::Servers);
+    let mut has_all = true;
+    if let Some(at) = when.at {
+        // What came before a gap may have been undone in it.
+        (range.start, has_all) = leaders::covered_from(&client, range.clone(), at).await?;
+    }
     let mut last = None;
     let take = |line: Line| {
         // An item without a time may be of any.
@@ -186,6 +198,9 @@ pub(super) async fn show(
     read_lines(&client, range, about.as_ref(), take).await?;
     match last {
         Some(line) if when.at.is_some() => print(context, &line)?,
+        None if wants_leader || !has_all => {
+            return Err(leaders::unknown("it has no such item before it"));
+        }
         None if context.format() == Format::Table => output::line(match log.is_on {
             true => "nothing was recorded about it",
             false => "nothing was recorded about it: `quorate audit on` turns the audit log on",

@@ -124,8 +124,12 @@ impl VerifyArgs {
             .zip(input::read_lines(path).map_err(|it| unusable(it.to_string()))?)
             .filter(|(_, line)| !line.as_ref().is_ok_and(|it| it.trim().is_empty()))
             .map(|(at, line)| {
-                line.map(|it| (at, it))
-                    .map_err(|it| unusable(it.to_string()))
+                line.map(|it| (at, it)).map_err(|it| match it.kind() {
+                    std::io::ErrorKind::InvalidData if at > 1 => {
+                        changed(format!("line {at}: {it}"))
+                    }
+                    _ => unusable(it.to_string()),
+                })
             });
         let (_, first) = lines.next().transpose()?.unwrap_or_default();
         let head: Head = serde_json::from_str(&first).map_err(|error| {

@@ -66,9 +66,10 @@ impl ApplyArgs {
             for batch in create.chunks(BATCH_MAX) {
                 client.create_groups(batch.to_vec()).await?;
             }
-            for (name, spec, revision) in update {
+            for (done, (name, spec, revision)) in update.into_iter().enumerate() {
                 // Conditional on the revision that was read, so that no other change is lost.
-                client.update_group(&name, spec, Some(revision)).await?;
+                let updated = client.update_group(&name, spec, Some(revision)).await;
+                updated.inspect_err(|_| output::note(format!("note: stopped after creating {} groups and updating {done} of {}; apply the file again for the rest", create.len(), plan.update.len())))?;
             }
         }
         match context.format() {

@@ -1,0 +1,63 @@
+//! What a waiting change was asked about. Once that differs, the change lapses, since it would do
+//! something that nobody has asked for.
+
+use quorate_types::{ChangeNumber, GroupName, Revision, ShardOrder, ShardSpec, TenureNumber};
+use serde::{Deserialize, Serialize};
+
+use super::approvals::AskedChange;
+use crate::command::Command;
+use crate::shards::command::ShardCommand;
+use crate::state::State;
+
+pub(crate) type Bases = std::collections::BTreeMap<ChangeNumber, Basis>;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Basis {
+    /// Of the group, or of a set's first shard.
+    incarnation: Option<Revision>,
+    /// The tenure that a transfer ends.
+    tenure: Option<TenureNumber>,
+    /// The settings that a change of a set replaces.
+    spec: Option<ShardSpec>,
+}
+
+impl State {
+    pub(super) fn basis_of(&self, change: &AskedChange) -> Basis {
+        let AskedChange::Command(command) = change else {
+            return Basis::default();
+        };
+        let of_group = |name: &GroupName| Basis {
+            incarnation: self.group(name).map(|it| it.key.created),
+            ..Basis::default()
+        };
+        let of_set = |set: &GroupName| {
+            // It has the lowest slots, so no merge ends it.
+            let first = GroupName::new(&format!("{set}/0000"));
+            let spec = self.shard_spec(set).cloned();
+            Basis {
+                spec,
+                ..first.map(|it| of_group(&it)).unwrap_or_default()
+            }
+        };
+        match &**command {
+            Command::DeleteGroup { group, .. } | Command::UpdateGroup { group, .. } => {
+                of_group(group)
+            }
+            Command::Transfer { group, .. } => Basis {
+                tenure: self
+                    .group(group)
+                    .and_then(|it| Some(it.tenure.as_ref()?.number)),
+                ..of_group(group)
+            },
+            Command::SteerShards { order } => match order {
+                ShardOrder::Change { set, .. } | ShardOrder::Delete { set } => of_set(set),
+                ShardOrder::Move { shard, .. }
+                | ShardOrder::Split { shard }
+                | ShardOrder::Merge { shard } => of_group(shard),
+                _ => Basis::default(),
+            },
+            Command::Shards(ShardCommand::Resize(it)) => of_set(&it.set),
+            _ => Basis::default(),
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Adds a named node to a set with one shard, or removes it. A database loses its own data when it
+//! joins, so there must be no moment at which the planner could choose another host.
+
+use quorate_text::{Message, Quantity};
+use quorate_types::{ElectionPolicy, GroupName, NodeName};
+use serde::{Deserialize, Serialize};
+
+use super::{REPLICAS_MAX, ShardHost, cannot};
+use crate::command::validate::within;
+use crate::context::Context;
+use crate::reply::{Outcome, Rejection};
+use crate::state::State;
+
+/// A change of a set's size by one named node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resize {
+    /// The set.
+    pub set: GroupName,
+    /// The node, which hosts no other set.
+    pub node: NodeName,
+    /// Whether it joins or leaves.
+    pub is_added: bool,
+    /// How many replicas the set has afterwards.
+    pub replicas: u32,
+}
+
+impl State {
+    pub(super) fn resize_set(&mut self, cx: &mut Context<'_>, resize: &Resize) -> Outcome {
+        let Resize {
+            set,
+            node,
+            is_added,
+            ..
+        } = resize.clone();
+        let found = self.shards.sets.get(&set);
+        let mut spec = found
+            .ok_or_else(|| Rejection::UnknownShards { set: set.clone() })?
+            .spec
+            .clone();
+        let shards = self.shards_of(&set);
+        within(Quantity::Shards, shards.len(), 1, 1)?;
+        let has_replica = |node: &NodeName| {
+            self.shards.shards[&shards[0]]
+                .replicas
+                .iter()
+                .any(|it| it.node == *node)
+        };
+        // The caller's role may reach no other set.
+        let is_own = |host: &ShardHost| host.sets.iter().eq([&set]);
+        let host = self.shards.hosts.get(&node);
+        if host.map_or(is_added, |it| !is_own(it)) {
+            return Err(cannot(&set, Message::HostNotInSet { node }));
+        }
+        if is_added && !has_replica(&node) && host.is_some_and(|it| it.away_since.is_some()) {
+            return Err(cannot(&set, Message::HostAway { node }));
+        }
+        // Fewer would remove a node that nobody has named, and more would add one.
+        let others = self.shards.shards[&shards[0]]
+            .wanted()
+            .filter(|it| **it != node);
+        let replicas = others.count() as u32 + u32::from(is_added);
+        within(Quantity::Replicas, resize.replicas, replicas, replicas)?;
+        if let ElectionPolicy::Freshest { answers_min } = &mut spec.group.policy {
+            let acks = answers_min.map_or(spec.replicas / 2, |it| spec.replicas.saturating_sub(it));
+            within(Quantity::Replicas, replicas, acks + 1, REPLICAS_MAX)?;
+            *answers_min = Some(replicas - acks);
+        }
+        spec.replicas = replicas;
+        let hosts = self
+            .shards
+            .hosts
+            .iter()
+            .filter(|(name, it)| is_own(it) && (**name == node || !has_replica(name)));
+        let hosts: Vec<_> = hosts.map(|(name, _)| name.clone()).collect();
+        self.change_shards(cx, &set, &spec)?;
+        for name in hosts {
+            let drained = self.drain_host(cx, &name, !is_added || name != node);
+            drained.expect("it was found among the hosts");
+        }
+        cx.changed = true;
+        Self::done()
+    }
+}

@@ -1,0 +1,70 @@
+//! A new server copies the audit log in the background. Until one that stays has done so, no member
+//! may be removed, because it may have the only copy.
+
+use std::time::Duration;
+
+use quorate_consensus::MemberChange;
+use quorate_replica::{PeerMessage, RecordPart};
+use tokio::time::{sleep, timeout};
+
+use super::{RecordView, blocking};
+use crate::api::ApiState;
+use crate::publish::Publisher;
+
+const COPY_TIMEOUT: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+impl RecordView {
+    /// Waits until this server has `size` items, apart from those that no peer could give it.
+    pub(super) async fn copied(&self, publisher: &Publisher, size: u64) {
+        loop {
+            let reader = self.reader(&publisher.version().state).await;
+            if let Some(reader) = reader.filter(|it| it.tree.size() >= size) {
+                // The keeper may not have noticed yet that a snapshot has skipped items.
+                let has_root = blocking(&reader, |it| {
+                    it.prove_continuation(it.tree.size()).is_some()
+                })
+                .await;
+                if *self.is_damaged.borrow() || has_root && !*self.is_copying.borrow() {
+                    return;
+                }
+            }
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+}
+
+impl ApiState {
+    /// Says why a change of the members must wait.
+    pub(crate) async fn check_audit_copy(&self, change: &MemberChange) -> Result<(), &'static str> {
+        let (MemberChange::Remove { id: leaving } | MemberChange::Replace { old: leaving, .. }) =
+            *change
+        else {
+            return Ok(());
+        };
+        let state = &self.publisher.version().state;
+        let size = state.record_tree().size();
+        let mut staying = Vec::from_iter(self.membership.borrow().members().keys().copied());
+        staying.retain(|it| *it != leaving);
+        if size == 0 || !state.has_planners() || staying.is_empty() {
+            return Ok(());
+        }
+        let mut answers = self.record.copied_by.subscribe();
+        for peer in &staying {
+            self.peers.send(
+                *peer,
+                PeerMessage::AskForRecord {
+                    part: RecordPart::Copied,
+                    from: size,
+                },
+            );
+        }
+        let copied = async {
+            tokio::select! {
+                () = self.record.copied(&self.publisher, size), if self.own != leaving => {}
+                _ = answers.wait_for(|all| staying.iter().any(|it| all.get(it) >= Some(&size))) => {}
+            }
+        };
+        timeout(COPY_TIMEOUT, copied).await.map_err(|_| "no remaining server has confirmed its copy of the audit log; try again when one runs and has copied it")
+    }
+}
