@@ -69,13 +69,18 @@ impl Merger {
     ///
     /// Under `unchanged`, an earlier write may delete what this one rebuilds. So there it also counts
     /// if this one is held for its size, or for another of its keys.
-    pub fn survey(&mut self, write: &Write) {
+    pub fn survey(&mut self, write: &Write, now_ms: u64) {
         if write.is_merge || write.position.is_in(&self.history) {
             return;
         }
         let is_held = self.is_discarded(write, 0).is_err();
         for change in &write.changes {
+            let has_expired = change
+                .expires_at_ms
+                .is_some_and(|it| (1..=now_ms).contains(&it));
             match self.strategy(change, 0) {
+                // An earlier write may have set a later time.
+                _ if has_expired => self.undone.insert(change),
                 Err(UNFIT | UNKNOWN) => self.undone.insert(change),
                 Ok(Strategy::Unchanged) if is_held && change.effect != Effect::Expire => {
                     self.undone.insert(change);
@@ -299,7 +304,7 @@ mod tests {
                 DivergenceOrder::Merge,
                 Vec::new(),
             );
-            merger.survey(&write(later));
+            merger.survey(&write(later), 0);
             merger.push(write(Effect::Add(1.0)), Verdict::default(), 0);
             assert!(matches!(merger.steps()[0].plan, Plan::Hold(_)), "{later:?}");
         }
@@ -323,7 +328,7 @@ mod tests {
                 DivergenceOrder::Merge,
                 Vec::new(),
             );
-            merger.survey(&write(rebuilt));
+            merger.survey(&write(rebuilt), 0);
             merger.push(write(vec!["user:1"]), Verdict::default(), 0);
             assert!(matches!(merger.steps()[0].plan, Plan::Hold(_)));
         }

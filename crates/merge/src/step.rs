@@ -140,7 +140,7 @@ impl Edit {
         match (self.merge, is_unchanged) {
             (Strategy::Unchanged, Some(false)) => Err("the key has changed since the fork"),
             (Strategy::Unchanged, None) => {
-                Err("the leader does not have all writes since the fork")
+                Err("the leader does not have all writes since the fork; another replica may")
             }
             _ => Ok(()),
         }
@@ -231,12 +231,12 @@ fn decide_edits(
         proposals.push(edit.propose(read(&edit.change), &proposals)?);
     }
     let loses = |(edit, it): (&Edit, &Proposal<'_>)| {
-        edit.merge == Strategy::Max && it.before.is_some() && it.before == it.after
+        edit.merge == Strategy::Max && it.before > edit.operand()
     };
     if edits.iter().zip(&proposals).all(loses) {
         return Ok(Verdict::new(
             Outcome::Superseded,
-            "the leader's value is not lower",
+            "the leader's value is higher",
         ));
     }
     let has_other_rule = edits

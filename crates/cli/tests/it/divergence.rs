@@ -362,3 +362,30 @@ fn renewal_of_a_key_that_the_leader_has_lost_is_held() {
         );
     }
 }
+
+#[test]
+fn a_key_ends_with_the_later_expiry_time_or_the_write_is_held() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    commands(
+        &set,
+        0,
+        "set best:a 5 ex 900; set best:b 5 ex 900; sadd tags x; expire tags 900; wait 2 0",
+    );
+    let (old, new) = diverge(
+        &mut set,
+        "set best:a 5 ex 5000; set best:b 4; multi; persist tags; expire tags 5000; exec",
+    );
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    assert!(
+        divergence(&set, &["merge", "1"])
+            .ok()
+            .contains("expires sooner")
+    );
+    for ttl in commands(&set, new, "ttl best:a; ttl tags").split(' ') {
+        assert!(ttl.parse::<i64>().unwrap() > 4_000, "{ttl}");
+    }
+}

@@ -230,8 +230,14 @@ impl Manifest {
             TailReader::open(path, Listing::Outcomes)
                 .map_err(|it| refusal(format!("read the tail: {it}")))
         };
+        let now_ms = || {
+            SystemTime::UNIX_EPOCH
+                .elapsed()
+                .unwrap_or_default()
+                .as_millis() as u64
+        };
         for item in read()? {
-            pass.merger.survey(&item?.0);
+            pass.merger.survey(&item?.0, now_ms());
             tokio::task::consume_budget().await;
         }
         for item in read()? {
@@ -239,9 +245,8 @@ impl Manifest {
             if !pass.merger.has_room(&write, S::Target::BATCH_CHANGES) {
                 pass.flush().await?;
             }
-            let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
             let is_slow = S::Target::is_slow(&write);
-            pass.merger.push(write, known, now.as_millis() as u64);
+            pass.merger.push(write, known, now_ms());
             if is_slow {
                 pass.flush().await?;
             }

@@ -66,6 +66,17 @@ fn is_any(word: &Blob, names: &[&str]) -> bool {
 pub(super) fn merging(change: &Change) -> Cow<'_, [Blob]> {
     let command = change.command.as_slice();
     let without_time = match command {
+        [name, key]
+            if name.0 == b"PERSIST"
+                && let Some(at_ms) = change.expires_at_ms =>
+        {
+            return vec![
+                "PEXPIREAT".into(),
+                key.clone(),
+                Blob(at_ms.to_string().into()),
+            ]
+            .into();
+        }
         [name, key, _] if name.0 == b"PEXPIREAT" => vec!["EXISTS".into(), key.clone()],
         [name, _, _, _, _] if name.0 == b"SET" => command[..3].to_vec(),
         _ => return command.into(),
@@ -214,8 +225,10 @@ pub(super) fn growth_bytes(change: &Change) -> usize {
         [name, _, rest @ ..] if name.0 == b"BITFIELD" => {
             rest.windows(3).map(of_field).max().unwrap_or(0)
         }
-        // These can double a value, or change its encoding.
-        _ if is_linear(change) => 32 << 10,
+        // These can change a small value's encoding.
+        _ if is_linear(change) || change.field.is_some() || change.effect == Effect::Insert => {
+            32 << 10
+        }
         _ => 0,
     }
 }

@@ -69,7 +69,11 @@ local function propose(edit, numbers)
   local before = numbers[edit.cell] or edit.assumed or read_number(edit)
   if before and edit.action == 'add' then
     after = before + after
-  elseif before and edit.action == 'max' and before >= after then
+  elseif before and edit.action == 'max' and before > after then
+    local leaders = ARGV[edit.first] == 'SET' and call('PEXPIRETIME', edit.key) or -1
+    if leaders >= 0 and leaders < (tonumber(edit.expires) or math.huge) then
+      return "the leader's value is higher, but expires sooner"
+    end
     after, edit.loses = before, true
   elseif before and edit.only_rises then
     after = math.max(before, after)

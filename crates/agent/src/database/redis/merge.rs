@@ -159,6 +159,16 @@ fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit, previewed: &KeyFilter) {
     words.extend(command.iter().map(|it| it.0.clone()));
 }
 
+/// A key grows once, however often a batch changes it.
+fn growth_of(steps: &[Step]) -> usize {
+    let mut by_key = std::collections::BTreeMap::new();
+    for Edit { change, .. } in steps.iter().flat_map(Step::edits) {
+        let bytes = by_key.entry((change.db, &change.key)).or_default();
+        *bytes = growth_bytes(change).max(*bytes);
+    }
+    by_key.values().sum()
+}
+
 /// The script answers with a letter, and the reason or the values.
 fn verdict_of(reply: &Frame) -> Verdict {
     let text = text_of(reply).replace('\u{1}', "*");
@@ -173,7 +183,7 @@ fn verdict_of(reply: &Frame) -> Verdict {
         }
         ("s", _) => Verdict::new(
             Outcome::Superseded,
-            "the leader's value or expiry time is not lower",
+            "the leader's value or expiry time is higher",
         ),
         ("d", _) => Verdict::new(Outcome::Discarded, ""),
         (_, reason) => Verdict::new(Outcome::Held, reason),
@@ -350,11 +360,7 @@ impl Target for RedisTarget {
         for _ in 0..=steps.iter().flat_map(Step::edits).count() {
             self.watch(steps).await?;
             let call = self.call_of(steps);
-            let growth = steps
-                .iter()
-                .flat_map(Step::edits)
-                .map(|it| growth_bytes(&it.change));
-            self.check_memory(call.iter().map(Vec::len).chain(growth).sum())
+            self.check_memory(call.iter().map(Vec::len).sum::<usize>() + growth_of(steps))
                 .await?;
             let mut pipeline = Pipeline::default();
             pipeline.push(&["MULTI"]);
