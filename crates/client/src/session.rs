@@ -1,5 +1,6 @@
 //! A session: one node's liveness, and its part in groups.
 
+mod connect;
 mod driver;
 mod event;
 mod pace;

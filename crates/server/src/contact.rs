@@ -19,11 +19,16 @@ use crate::api::ApiState;
 pub(crate) const NO_LEADER_TIME: Duration = Duration::from_secs(3);
 /// How long a call waits for a server that has just started.
 const START_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a server confirms that it keeps up with the leader.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A watch begins anew with a snapshot, so it leaves a lagging server only after this long.
+pub(crate) const WATCH_LAG_MAX: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
-    has_caught_up: bool,
+    /// When this server last had all that was committed.
+    current_at: Option<Instant>,
     /// Since when no leader is known.
     lost_at: Option<Instant>,
 }
@@ -34,7 +39,7 @@ pub(crate) struct Contact(watch::Sender<Seen>);
 
 impl Contact {
     pub(crate) fn has_caught_up(&self) -> bool {
-        self.0.borrow().has_caught_up
+        self.0.borrow().current_at.is_some()
     }
 
     /// Waits briefly until this server has applied all that was committed before its start.
@@ -43,7 +48,7 @@ impl Contact {
             return Ok(());
         }
         let mut seen = self.0.subscribe();
-        let waited = timeout(START_TIMEOUT, seen.wait_for(|it| it.has_caught_up)).await;
+        let waited = timeout(START_TIMEOUT, seen.wait_for(|it| it.current_at.is_some())).await;
         waited.map(drop).map_err(|_| {
             let message = "this server has not caught up since its start: ask another server";
             ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100)
@@ -56,6 +61,20 @@ impl Contact {
             Some(_) => Err(cut_off()),
             None => Ok(()),
         }
+    }
+
+    /// Refuses if this server may be more than `limit` behind, as on a narrow link.
+    pub(crate) fn check_lag(&self, limit: Duration) -> Result<(), ApiError> {
+        if self
+            .0
+            .borrow()
+            .current_at
+            .is_some_and(|at| at.elapsed() < limit + CHECK_INTERVAL)
+        {
+            return Ok(());
+        }
+        let message = "this server lags behind the leader: ask another server";
+        Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100))
     }
 
     /// Waits until no leader was known for [`NO_LEADER_TIME`].
@@ -88,9 +107,15 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
             .is_ok()
             && role.wait_for(|it| it.leader.is_some()).await.is_ok()
         {
+            let began = Instant::now();
             if let Ok(index) = api.read_index().await {
                 drop(api.publisher.reached(index, Revision::ZERO).await);
-                return api.contact.0.send_modify(|it| it.has_caught_up = true);
+                // Only the first time is worth waking all streams.
+                api.contact
+                    .0
+                    .send_if_modified(|it| it.current_at.replace(began).is_none());
+                sleep_until(began + CHECK_INTERVAL).await;
+                continue;
             }
             sleep(RETRY_INTERVAL).await;
         }

@@ -429,7 +429,8 @@ async fn check_current(api: &ApiState, name: &GroupName) -> Result<(), ApiError>
     let state = &api.publisher.version().state;
     let holder = state.group(name).and_then(|it| state.session(it.holder()?));
     let ttl = Duration::from_millis(holder.map_or(0, |it| it.ttl_ms));
-    api.contact.check(ttl.max(NO_LEADER_TIME))
+    api.contact.check(ttl.max(NO_LEADER_TIME))?;
+    api.contact.check_lag(ttl.max(NO_LEADER_TIME))
 }
 
 /// The keys that verify proofs of tenures, for the libraries of every language.

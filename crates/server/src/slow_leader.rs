@@ -42,13 +42,27 @@ impl Delays {
     }
 }
 
+/// How late a thread wakes at a random moment. A regular timer falls into step with a cgroup's
+/// throttling, and misses most of it.
+async fn oversleep() -> Duration {
+    let measure = || {
+        let (began, nap) = (Instant::now(), Duration::from_millis(fastrand::u64(..100)));
+        std::thread::sleep(nap);
+        began.elapsed().saturating_sub(nap)
+    };
+    tokio::task::spawn_blocking(measure)
+        .await
+        .unwrap_or_default()
+}
+
 /// Runs until it is dropped.
 pub(crate) async fn follow_forever(api: Arc<ApiState>) {
     let (mut delays, mut answered) = (Delays::default(), None);
     loop {
         sleep(Duration::from_secs(1)).await;
         let syncs = api.watched.syncs.summary(Instant::now());
-        let sample = api.watched.wake_delay() + syncs.map_or(Duration::ZERO, |it| it.typical);
+        let sample = api.watched.wake_delay().max(oversleep().await)
+            + syncs.map_or(Duration::ZERO, |it| it.typical);
         let Some(delay) = delays.note(sample) else {
             continue;
         };

@@ -96,7 +96,7 @@ impl ContendArgs {
         let node = self.node()?;
         let _log = crate::logging::start("quorate_client::unreachable=warn", Default::default())?;
         let client = context.client()?;
-        if self.create {
+        if self.create && !all_exist(&client, &groups).await {
             let missing = groups
                 .iter()
                 .map(|name| (name.clone(), GroupSpec::default()));
@@ -415,4 +415,12 @@ async fn close(session: Session) {
     if let Err(error) = session.close().await {
         crate::output::note(format!("note: {:#}", anyhow::Error::new(error)));
     }
+}
+
+/// Servers that are short of memory refuse to create even a group that exists.
+async fn all_exist(client: &Client, groups: &[GroupName]) -> bool {
+    let found =
+        futures_util::future::try_join_all(groups.iter().take(100).map(|it| client.get_group(it)));
+    let found = tokio::time::timeout(Duration::from_secs(1), found).await;
+    matches!(found, Ok(Ok(found)) if found.len() == groups.len())
 }

@@ -322,3 +322,25 @@ async fn a_node_that_is_late_for_its_orders_keeps_its_session_and_refuses_them()
     };
     assert!(watched.out.contains("too late"), "{watched:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_is_resumed_past_any_number_of_silent_servers() {
+    let mut cluster = Cluster::start();
+    let leader = cluster.leader().await;
+    let silent = [(); 5].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let mut endpoints = vec![cluster.endpoint((leader + 1) % 3)];
+    endpoints.extend(silent.iter().map(|it| it.local_addr().unwrap().to_string()));
+    endpoints.push(cluster.endpoint(leader));
+    let client = quorate_client::Client::lazy(endpoints, Default::default()).unwrap();
+    let ttl = std::time::Duration::from_secs(6);
+    let options = quorate_client::SessionOptions {
+        ttl,
+        open_timeout: 5 * ttl,
+        ..Default::default()
+    };
+    let (session, _events) = client.open_session(options).await.unwrap();
+    cluster.kill_server((leader + 1) % 3);
+    // Nothing is to happen, for longer than it takes to wait for each silent server.
+    tokio::time::sleep(2 * ttl).await;
+    assert!(!session.is_over());
+}

@@ -7,25 +7,22 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
-use quorate_types::{ClusterId, DriftBound, NodeName, RequestId};
-use quorate_wire::ApiClient;
+use quorate_types::{ClusterId, RequestId};
 use quorate_wire::api::{
-    ApiError, ApiErrorKind, ApiStream, CONTRACT, NodeDown, NodeUp, SessionDown, SessionKey,
+    ApiError, ApiErrorKind, CONTRACT, NodeDown, NodeUp, SessionDown, SessionKey,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
-use tokio_stream::wrappers::ReceiverStream;
 
+use super::connect::{Connected, Hedge, Stream, ask_servers};
 use super::pace::Pace;
 use super::requests::{Requests, Work};
 use super::{Opened, SessionEvent, SessionOptions, Shared, instant_of};
 use crate::backoff::{Backoff, request_id};
-use crate::client::{Client, Traffic};
+use crate::client::Client;
 use crate::clock;
 use crate::error::{Error, ErrorKind};
 
-/// Most messages queued for the server.
-const UP_MAX: usize = 256;
 /// Most messages or calls taken in before events are announced, so that a burst costs one pass.
 const BURST_MAX: usize = 512;
 /// Most untaken events before the owner counts as unhealthy, unless it keeps taking some.
@@ -39,17 +36,7 @@ const ORDERS_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the driver tries to close a dropped session.
 const ABANDON_MAX: Duration = Duration::from_secs(2);
 
-/// A stream on which the session is open.
-struct Stream {
-    up: mpsc::Sender<NodeUp>,
-    down: ApiStream<SessionDown>,
-    /// The server's bound on clock rates, if it tells.
-    drift: Option<DriftBound>,
-    /// The session's node. Servers of 0.2.0 send neither this nor `drift`.
-    node: Option<NodeName>,
-}
-
-type Connecting = Pin<Box<dyn Future<Output = Result<(Stream, Opened), ApiError>> + Send>>;
+type Connecting = Pin<Box<dyn Future<Output = Connected> + Send>>;
 
 enum Link {
     Waiting { until: Instant },
@@ -58,7 +45,7 @@ enum Link {
 }
 
 enum Step {
-    Connected(Result<(Stream, Opened), ApiError>),
+    Connected(Connected),
     Down(Option<Result<SessionDown, ApiError>>),
 }
 
@@ -91,6 +78,8 @@ pub(super) struct Driver {
     at: usize,
     failures: usize,
     backoff: Backoff,
+    /// When the last attempt to connect began.
+    asked_at: Instant,
     link: Link,
     pace: Pace,
     keep_alive_at: Instant,
@@ -126,6 +115,7 @@ impl Driver {
             session: None,
             ttl: options.ttl,
             failures: 0,
+            asked_at: now,
             backoff: Backoff::new(Duration::from_millis(20), Duration::from_millis(500)),
             link: Link::Waiting { until: now },
             pace: Pace::new(options.ttl),
@@ -203,7 +193,7 @@ impl Driver {
         if let Link::Waiting { until } = &self.link
             && now >= *until
         {
-            self.link = Link::Connecting(self.connect());
+            (self.link, self.asked_at) = (Link::Connecting(self.connect()), now);
         }
         if matches!(self.link, Link::Up(_)) {
             if self.pace.silent_at().is_some_and(|at| clock::now() >= at) {
@@ -235,8 +225,11 @@ impl Driver {
 
     fn on_step(&mut self, step: Step) {
         match step {
-            Step::Connected(Ok((stream, opened))) => self.on_opened(stream, opened),
-            Step::Connected(Err(error)) => self.on_refused(error),
+            Step::Connected((at, Ok((stream, opened)))) => {
+                self.at = at;
+                self.on_opened(stream, opened);
+            }
+            Step::Connected((_, Err(error))) => self.on_refused(error),
             Step::Down(Some(Ok(down))) => {
                 self.on_down(down);
                 for _ in 0..BURST_MAX {
@@ -330,24 +323,18 @@ impl Driver {
             }
             Some(_) => (self.ttl / 3).clamp(Duration::from_millis(200), Duration::from_secs(2)),
         };
-        let (client, at) = (self.client.clone(), self.at);
-        let connect = async move {
-            connect(
-                client.connection_as_user(at, Traffic::Sessions).await?,
-                hello,
-            )
-            .await
+        let hedge = match self.session {
+            None => Hedge::None,
+            Some(_) if self.failures >= self.client.server_count().min(3) => Hedge::All,
+            Some(_) => Hedge::After(self.pace.hasty_timeout() / 2),
         };
-        Box::pin(async move {
-            let answer = tokio::time::timeout(timeout, connect).await;
-            let late = || {
-                ApiError::new(
-                    ApiErrorKind::Unreachable,
-                    format!("no answer within {timeout:?}"),
-                )
-            };
-            answer.unwrap_or_else(|_| Err(late()))
-        })
+        Box::pin(ask_servers(
+            self.client.clone(),
+            self.at,
+            hello,
+            timeout,
+            hedge,
+        ))
     }
 
     fn on_opened(&mut self, stream: Stream, opened: Opened) {
@@ -452,7 +439,7 @@ impl Driver {
         if let Some(retry_after_ms) = error.retry_after_ms {
             wait = Duration::from_millis(retry_after_ms);
         } else if self.failures >= self.client.server_count() {
-            wait = self.backoff.next();
+            wait = self.backoff.next().saturating_sub(self.asked_at.elapsed());
         }
         if error.kind == ApiErrorKind::NodeLive {
             wait = wait.max(Duration::from_millis(100));
@@ -586,58 +573,5 @@ impl Driver {
                 "the stream does not take messages",
             ));
         }
-    }
-}
-
-/// Opens a stream and sends the first message.
-async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiError> {
-    let (up, up_rx) = mpsc::channel(UP_MAX);
-    up.try_send(hello).expect("a new channel has room");
-    let mut down = api.session(ReceiverStream::new(up_rx)).await?;
-    let first = down.next().await;
-    let (drift, node) = match &first {
-        Some(Ok(SessionDown::Opened(_, drift, node))) => (Some(*drift), node.clone()),
-        _ => (None, None),
-    };
-    match first.and_then(|it| it.map(SessionDown::into_plain).transpose()) {
-        Some(Ok(NodeDown::Opened {
-            session,
-            ttl_ms,
-            ttl_ms_min_safe,
-            cluster,
-            ..
-        })) => {
-            let (ttl, ttl_min_safe) = (
-                Duration::from_millis(ttl_ms),
-                Duration::from_millis(ttl_ms_min_safe),
-            );
-            Ok((
-                Stream {
-                    up,
-                    down,
-                    drift,
-                    node,
-                },
-                Opened {
-                    session,
-                    ttl,
-                    ttl_min_safe,
-                    cluster,
-                },
-            ))
-        }
-        Some(Ok(NodeDown::SessionGone)) => Err(ApiError::new(
-            ApiErrorKind::UnknownSession,
-            "the session is over",
-        )),
-        Some(Ok(NodeDown::Refused { error, .. }) | Err(error)) => Err(error),
-        Some(Ok(other)) => Err(ApiError::new(
-            ApiErrorKind::Internal,
-            format!("the server began with {other:?}"),
-        )),
-        None => Err(ApiError::new(
-            ApiErrorKind::ShuttingDown,
-            "the server ended the stream",
-        )),
     }
 }

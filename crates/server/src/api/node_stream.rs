@@ -168,6 +168,8 @@ fn common_contract(
 /// HTTP/2 closes a frozen process's connection only after this. A crash closes it sooner.
 const SILENCE_MIN: Duration = Duration::from_secs(8);
 
+const DOUBT_TIME: Duration = Duration::from_secs(1);
+
 type Opened = Option<(SessionKey, ContractVersion)>;
 
 async fn open(
@@ -207,6 +209,10 @@ async fn resume(
 ) -> Result<Option<SessionKey>, ApiError> {
     // A node that was accepted by a cut-off server would wait there for a third of its TTL.
     api.await_leader(caller).await?;
+    if api.role.borrow().leader != Some(api.own) && api.contact.check_lag(DOUBT_TIME).is_err() {
+        // It may hear the leader without reaching it. Give the node time to find a better server.
+        drop(tokio::time::timeout(DOUBT_TIME, api.read_index()).await);
+    }
     let mut version = api.publisher.version();
     if version
         .state

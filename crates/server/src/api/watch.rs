@@ -12,7 +12,7 @@ use super::pinned::Pinned;
 use super::pulled::pulled;
 use super::{ApiState, REACH_TIMEOUT, convert};
 use crate::access::StandingRight;
-use crate::contact::NO_LEADER_TIME;
+use crate::contact::{NO_LEADER_TIME, WATCH_LAG_MAX};
 use crate::metrics::Metrics;
 use crate::publish::Version;
 
@@ -36,6 +36,7 @@ pub(super) async fn start(
 ) -> Result<ApiStream<WatchItem>, ApiError> {
     api.contact.caught_up().await?;
     api.contact.check(NO_LEADER_TIME)?;
+    api.contact.check_lag(WATCH_LAG_MAX)?;
     let reached = api.publisher.reached(LogIndex::ZERO, request.min_revision);
     if tokio::time::timeout(REACH_TIMEOUT, reached).await.is_err() {
         let at = api.publisher.version().state.revision();
@@ -96,6 +97,7 @@ async fn watch(
             let next = tokio::select! {
                 next = api.publisher.next(&mut place) => next,
                 _ = progress.tick() => {
+                    api.contact.check_lag(WATCH_LAG_MAX)?;
                     right.check(&api.publisher.version().state)?;
                     // The ring leaves out revisions that no stream needs to hear of.
                     if let (newest, end) = api.publisher.subscribe() && end == place {
