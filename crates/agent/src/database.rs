@@ -85,7 +85,8 @@ impl Handle {
     /// Waits for a new look at the database, which a step may just have restarted.
     pub(crate) async fn health(&self) -> NodeHealth {
         let (mut published, since) = (self.published.clone(), quorate_client::boot_time());
-        let is_checked = published.wait_for(|it| it.view.checked_at >= since);
+        let is_checked =
+            published.wait_for(|it| it.view.checked_at >= since || it.view.own.is_hung);
         // After a TTL, the silence itself is the problem.
         drop(tokio::time::timeout(self.ttl.mul_f32(1.1), is_checked).await);
         self.published.borrow().health()

@@ -17,7 +17,9 @@ use std::time::Duration;
 use quorate_coord::Command;
 use quorate_types::{ClusterId, ClusterTime, LogIndex, NodeName, SessionId, TraceId};
 
-pub use self::report::{Events, Expiry, Failovers, Hour, KeepAlives, LostElection, Report, Sample};
+pub use self::report::{
+    Events, Expiry, Failovers, Hour, KeepAlives, LateKeepAlive, LostElection, Report, Sample,
+};
 use crate::api::ApiState;
 use crate::clock;
 use crate::config::ServerConfig;
@@ -141,11 +143,26 @@ impl History {
     /// Two confirmed keep-alives of one stream were so far apart.
     pub(crate) fn note_keep_alive(&self, ttl_ms: u64, gap: Duration) {
         let mut events = lock(&self.events);
+        let gap_ms = gap.as_millis() as u64;
+        if (ttl_ms / 4 * 3..ttl_ms).contains(&gap_ms) {
+            let (at_ms, late) = (clock::wall().0, &mut events.late_keep_alives);
+            if late.back().is_none_or(|it| it.at_ms + gap_ms / 2 < at_ms) {
+                push_bounded(
+                    late,
+                    LateKeepAlive {
+                        at_ms,
+                        ttl_ms,
+                        gap_ms,
+                    },
+                    EVENTS_MAX,
+                );
+            }
+        }
         let by_ttl = &mut events.this_hour().keep_alives;
         if by_ttl.len() < TTLS_MAX || by_ttl.contains_key(&ttl_ms) {
             let seen = by_ttl.entry(ttl_ms).or_default();
             seen.count += 1;
-            seen.gap_ms_max = seen.gap_ms_max.max(gap.as_millis() as u64);
+            seen.gap_ms_max = seen.gap_ms_max.max(gap_ms);
         }
     }
 

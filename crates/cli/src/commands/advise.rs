@@ -120,7 +120,7 @@ impl AdviseArgs {
         let observed_s = reports.iter().map(observed_s).max().unwrap_or(0);
         let findings = Findings {
             observed_s,
-            has_enough_data: observed_s >= OBSERVED_S_MIN,
+            has_enough_data: observed_s >= OBSERVED_S_MIN && missing.is_empty(),
             missing,
             failovers: failovers(&reports),
             advice,
@@ -168,7 +168,7 @@ fn print(findings: &Findings) -> anyhow::Result<()> {
         (true, true) => output::paragraph("nothing to change"),
         (true, false) => Ok(()),
         (false, _) => output::paragraph(
-            "too little data to rule out further problems: that takes an hour of usual load",
+            "too little data to rule out further problems: that takes an hour of usual load, and all servers",
         ),
     }
 }

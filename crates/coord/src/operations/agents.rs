@@ -92,7 +92,8 @@ impl State {
     }
 
     /// Whether a node has an agent, or had one that is still remembered.
-    pub(crate) fn knows_agent(&self, node: &NodeName) -> bool {
+    #[must_use]
+    pub fn knows_agent(&self, node: &NodeName) -> bool {
         self.operations.known_agents.contains_key(node)
     }
 

@@ -244,6 +244,7 @@ impl Tracker {
             was_connected: events.connected.contains(&session),
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             was_unhealthy: false,
+            has_agent: at.state.knows_agent(&node),
             session,
             node,
             ttl_ms,
@@ -257,7 +258,7 @@ impl Tracker {
             && let Some((session, (node, ttl_ms))) = tenure
                 .holder
                 .and_then(|it| self.sessions.get_key_value(&it))
-            && at.state.outage_of(node) != Some(quorate_coord::Outage::NoAgent)
+            && at.state.knows_agent(node)
         {
             let release = Expiry {
                 at_ms: at.unix_ms(),
@@ -268,6 +269,7 @@ impl Tracker {
                 was_connected: false,
                 back_after_ms: None,
                 was_unhealthy: true,
+                has_agent: true,
             };
             tokio::spawn(super::unhealthy::note_release(
                 Arc::clone(at.api),

@@ -49,6 +49,8 @@ pub struct Events {
     pub expiries: VecDeque<Expiry>,
     /// The last times that this server was replaced as the leader, although its process lived.
     pub lost_elections: VecDeque<LostElection>,
+    /// The last keep-alives of nodes that came after three quarters of the TTL; one for each incident.
+    pub late_keep_alives: VecDeque<LateKeepAlive>,
     pub(super) dates: super::dates::Dates,
     /// Sessions that ended with an open stream, before their expiry was noted.
     #[serde(skip)]
@@ -120,6 +122,9 @@ pub struct Expiry {
     /// Whether it gave up by itself. Then `was_connected` says that its database hung.
     #[serde(default)]
     pub was_unhealthy: bool,
+    /// Whether an agent is known for the node.
+    #[serde(default)]
+    pub has_agent: bool,
 }
 
 impl Expiry {
@@ -128,6 +133,17 @@ impl Expiry {
     pub fn has_waited(&self) -> bool {
         self.was_connected || !self.was_unhealthy
     }
+}
+
+/// A keep-alive that came just in time.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct LateKeepAlive {
+    /// When.
+    pub at_ms: u64,
+    /// Its session's TTL.
+    pub ttl_ms: u64,
+    /// The time since the one before.
+    pub gap_ms: u64,
 }
 
 /// An election that replaced a living leader.
@@ -189,6 +205,7 @@ impl ApiState {
             .hours
             .retain(|it| it.at_ms.saturating_add(HOUR_MS) > since_ms);
         events.expiries.retain(|it| it.at_ms >= since_ms);
+        events.late_keep_alives.retain(|it| it.at_ms >= since_ms);
         events.lost_elections.retain(|it| it.at_ms >= since_ms);
         let mut samples = Vec::from_iter(lock(&self.history.samples).iter().map(|it| it.1));
         samples.retain(|it| it.at_ms >= since_ms);

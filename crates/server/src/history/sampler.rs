@@ -94,6 +94,7 @@ pub(super) async fn follow_leadership(api: Arc<ApiState>) {
             .unwrap_or_default();
         // A leader that is cut off steps down after a timeout. One that hands over knows the next.
         let silent = match lost_at.elapsed() {
+            _ if role.borrow().leader == Some(api.own) => continue,
             _ if pause >= TICK => pause + TICK,
             unled if unled >= TICK + 4 * round_trip => unled + api.timing.detection_min,
             _ => continue,

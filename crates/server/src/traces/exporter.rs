@@ -43,6 +43,29 @@ fn variable(name: &str) -> Option<String> {
         .map(|it| it.to_ascii_lowercase())
 }
 
+/// The SDK takes these silently, and then samples all calls, spins, or drops all spans.
+fn check_variables() -> Result<(), String> {
+    let samplers = ["always_on", "always_off", "traceidratio"];
+    if let Ok(name) = std::env::var("OTEL_TRACES_SAMPLER")
+        && !name.is_empty()
+        && !samplers.contains(&name.trim_start_matches("parentbased_"))
+    {
+        return Err(format!(
+            "OTEL_TRACES_SAMPLER is {name:?}, not one of {samplers:?} with or without `parentbased_`"
+        ));
+    }
+    for name in [
+        "OTEL_BSP_SCHEDULE_DELAY",
+        "OTEL_BSP_MAX_QUEUE_SIZE",
+        "OTEL_BSP_MAX_EXPORT_BATCH_SIZE",
+    ] {
+        if variable(name).is_some_and(|it| !matches!(it.parse(), Ok(1..=1_000_000_u32))) {
+            return Err(format!("{name} must be 1 to 1000000"));
+        }
+    }
+    Ok(())
+}
+
 fn resource(server: &str) -> Resource {
     let given = Resource::builder().build();
     let given = given
@@ -68,6 +91,7 @@ pub(super) fn start(
     if !is_asked || variable("OTEL_SDK_DISABLED").is_some_and(|it| it == "true") {
         return Ok(None);
     }
+    check_variables()?;
     if endpoint.is_some_and(|it| !it.starts_with("http://")) {
         return Err(
             "the endpoint must begin with http://; for TLS, run a collector on this host".into(),

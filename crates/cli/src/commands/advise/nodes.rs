@@ -75,7 +75,8 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
         .map(ttl_for)
         .collect();
     // One incident ends many sessions, and may never recur.
-    let recurs = expiries.last()?.at_ms - expiries.first()?.at_ms > ttl_ms;
+    let paused = Vec::from_iter(expiries.iter().copied().filter(|it| pause_ms(it).is_some()));
+    let recurs = paused.last()?.at_ms - paused.first()?.at_ms > ttl_ms;
     let better = covering(needed.clone()).filter(|_| recurs)?;
     let avoided = needed.iter().filter(|it| **it <= better).count();
     Some(Advice {
@@ -83,7 +84,7 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
         problem: format!(
             "the TTL of {} is too short for {}",
             time(ttl_ms),
-            names(expiries)
+            names(&paused)
         ),
         evidence: format!(
             "{} times a node or its database was silent for the TTL, with its connection open, and soon came back",
@@ -94,6 +95,35 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
             time(better),
             expiries.len(),
             time(better - ttl_ms)
+        ),
+        command: set_ttl(better),
+    })
+}
+
+/// Pauses that end just in time cost no session, but `contend` has stopped its command by then.
+fn nearly_expires(ttl_ms: u64, reports: &[Report]) -> Option<Advice> {
+    // One incident shows at all servers.
+    let of_server = |report: &Report| {
+        let late = report
+            .events
+            .late_keep_alives
+            .iter()
+            .filter(|it| it.ttl_ms == ttl_ms);
+        Vec::from_iter(late.map(|it| it.gap_ms))
+    };
+    let gaps = reports.iter().map(of_server).max_by_key(Vec::len)?;
+    let better = ttl_for(covering(gaps.clone())?);
+    Some(Advice {
+        code: "ttl_too_short",
+        problem: format!("the TTL of {} is too short", time(ttl_ms)),
+        evidence: format!(
+            "{} times a node's keep-alive came after over three quarters of it",
+            gaps.len()
+        ),
+        effect: format!(
+            "with a TTL of {}, such pauses interrupt no leader; a crash takes up to {} longer to notice",
+            time(better),
+            time(better.saturating_sub(ttl_ms))
         ),
         command: set_ttl(better),
     })
@@ -113,11 +143,10 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
         .map(|it| it.ttl_ms_min_safe.max(4 * it.detection_min_ms))
         .max()?;
     let better = ttl_for((2 * late_ms).max(safe_ms)).max(TTL_MS_MIN);
-    let costly = expiries
-        .iter()
-        .filter(|it| it.groups > 0 && it.has_waited())
-        .count();
+    let costly = expiries.iter().filter(|it| it.groups > 0).count();
     let is_needless = count >= KEEP_ALIVES_MIN
+        // Keep-alives come from the agent, and do not show its database's slow commands.
+        && expiries.iter().all(|it| !it.has_agent)
         && better * 3 <= ttl_ms
         && expiries
             .iter()
@@ -125,8 +154,8 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
     (is_needless && costly >= EVENTS_MIN).then(|| Advice {
         code: "ttl_too_long",
         problem: format!("the TTL of {} is needlessly long for {}", time(ttl_ms), names(expiries)),
-        evidence: format!("{costly} leaders were gone, and their groups waited for the TTL; none of {count} keep-alives was more than {} late", time(late_ms)),
-        effect: format!("with a TTL of {}, each of these failovers would have been up to {} shorter", time(better), time(ttl_ms - better)),
+        evidence: format!("{costly} leaders were gone, and their groups waited for the TTL; none of {count} keep-alives on unbroken connections was more than {} late", time(late_ms)),
+        effect: format!("with a TTL of {}, each of these failovers would have been up to {} shorter; but then any pause, or outage of the network or the servers, of over {} can interrupt a leader", time(better), time(ttl_ms - better), time(better * 2 / 5)),
         command: set_ttl(better),
     })
 }
@@ -145,23 +174,22 @@ fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
         code: "node_flaps",
         problem: format!("node {node} is flapping: it crashes or loses its network, and returns"),
         evidence: format!("it failed {} times in the last hour, which cost {groups} failovers", recent.len()),
-        effect: "it is not elected until you have repaired and uncordoned it; run this while it is up, and only if its groups have other contenders".into(),
+        effect: "it is not elected until you have repaired and uncordoned it; run this while it is up, and only if its groups have another contender that may be elected".into(),
         command: format!("quorate node drain -- '{}'", node.as_str().replace('\'', r"'\''")),
     })
 }
 
 /// Draining several nodes could leave no contender, and their cause is probably a common one.
-fn one_for_all(mut flapping: Vec<Advice>) -> Option<Advice> {
-    let one = flapping.pop()?;
-    if flapping.is_empty() {
-        return Some(one);
+fn one_for_all(one: Advice, others: usize) -> Advice {
+    if others == 0 {
+        return one;
     }
-    Some(Advice {
-        problem: format!("{}; so do {} more", one.problem, flapping.len()),
+    Advice {
+        problem: format!("{}; {others} more have failed repeatedly, or are cordoned", one.problem),
         effect: "look for a common cause, such as a release or a network; draining them all could leave groups without a leader".into(),
         command: "quorate audit all --since 1h".into(),
         ..one
-    })
+    }
 }
 
 /// `is_complete`: whether all servers have reported. Otherwise a pause may look like a crash.
@@ -181,14 +209,23 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
         {
             by_ttl.entry(expiry.ttl_ms).or_default().push(expiry);
         }
-        if node.is_none_or(|it| it.admission == NodeAdmission::Open) {
-            by_node.entry(&expiry.node).or_default().push(expiry);
-        }
+        by_node.entry(&expiry.node).or_default().push(expiry);
     }
     let mut advice: Vec<_> = by_ttl
         .iter()
+        .filter(|(_, all)| {
+            all.iter()
+                .any(|it| pause_ms(it).is_some() && current.contains_key(&it.node))
+        })
         .filter_map(|(ttl, it)| too_short(*ttl, it))
         .collect();
+    if advice.is_empty() {
+        advice.extend(
+            ttls_in_use
+                .iter()
+                .filter_map(|it| nearly_expires(*it, reports)),
+        );
+    }
     if is_complete {
         let now_ms = reports
             .iter()
@@ -201,12 +238,21 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
                 .iter()
                 .filter_map(|(ttl, it)| too_long(*ttl, it, reports)),
         );
-        advice.extend(one_for_all(
-            by_node
-                .values()
-                .filter_map(|it| flapping(it, now_ms))
-                .collect(),
-        ));
+        let closed: BTreeSet<_> = nodes
+            .iter()
+            .filter(|it| it.admission != NodeAdmission::Open)
+            .map(|it| &it.spec.name)
+            .collect();
+        by_node.retain(|node, all| {
+            !closed.contains(node)
+                && all
+                    .iter()
+                    .filter(|it| it.at_ms + FLAP_WINDOW_MS > now_ms)
+                    .count()
+                    > 1
+        });
+        let flaps = by_node.values().find_map(|it| flapping(it, now_ms));
+        advice.extend(flaps.map(|it| one_for_all(it, by_node.len() - 1 + closed.len())));
     }
     advice
 }

@@ -137,12 +137,38 @@ impl Ask {
         all
     }
 
+    /// For a caller who may not see all agents: the nodes that are down in its own groups.
+    fn unhealthy_team_nodes(&self) -> Option<Warning> {
+        let state = &self.version.state;
+        let is_visible = |node| {
+            let session = state.node(node).and_then(|it| it.session);
+            session.is_some_and(|it| {
+                state
+                    .groups_contended(it)
+                    .any(|it| self.allow(it.key.name.as_str()).is_ok())
+            })
+        };
+        let down = state
+            .known_agents()
+            .map(|it| it.0)
+            .filter(|it| state.outage_of(it).is_some() && is_visible(it));
+        let names = Vec::from_iter(down.take(10).map(|it| it.as_str()));
+        let message = format!(
+            "these nodes are unhealthy, or lack their agent: {}",
+            names.join(", ")
+        );
+        (!names.is_empty()).then(|| Warning::new("nodes_unhealthy", message))
+    }
+
     fn warnings(&self, status: &Status, operations: Option<OperationHealth>) -> Vec<Warning> {
         let mut all = warnings::of_server(&self.api, status);
         for warning in &mut all {
             warning.message = format!("server {}: {}", self.api.name, warning.message);
         }
         all.extend(self.replication_warnings(status));
+        if operations.is_none() {
+            all.extend(self.unhealthy_team_nodes());
+        }
         all.extend(warnings::of_alarms(&self.version));
         all.extend(
             operations
