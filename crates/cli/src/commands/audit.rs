@@ -3,6 +3,7 @@
 mod export;
 mod keys;
 mod leaders;
+mod prefixes;
 mod query;
 mod verify;
 mod witness;

@@ -65,9 +65,11 @@ impl ProofArgs {
             }
             Verb::Keys => {
                 let client = context.client()?;
+                // First, so that a key that joins meanwhile does not look retired.
+                let history = fetch_history(&client).await?;
                 let mut keys: serde_json::Value =
                     serde_json::from_str(&client.proof_keys().await?.to_jwks())?;
-                if let Some(history) = encode_history(&fetch_history(&client).await?) {
+                if let Some(history) = encode_history(&history) {
                     keys["key_history"] = history.into();
                 }
                 output::json(&keys)?;

@@ -205,3 +205,22 @@ fn at_names_the_leader_or_says_that_it_cannot_and_an_outage_shifts_no_date() {
         .fails(3, "it was off");
     at(&cluster, "0s").fails(3, "it was off");
 }
+
+#[test]
+fn a_key_that_changed_while_it_was_not_recorded_has_a_gap() {
+    let cluster = Cluster::start();
+    recorded(&cluster);
+    let run = |words: &str| cluster.run(&Vec::from_iter(words.split(' ')));
+    for words in [
+        "audit record-keys c/",
+        "kv put c/1 a",
+        "audit key c/1 --at 0s",
+        "audit record-keys c/ --off",
+        "kv put c/1 b",
+        "audit record-keys c/",
+    ] {
+        run(words).ok();
+    }
+    assert!(run("audit key c/1").err.contains("not recorded just after"));
+    run("audit key c/1 --at 0s").fails(3, "does not cover");
+}

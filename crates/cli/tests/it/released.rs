@@ -109,6 +109,8 @@ impl Fixture {
     fn check_audit_log(&self) {
         self.check_output("audit all");
         self.run("audit verify").ok();
+        self.run("audit verify export.jsonl --keys keys.json").ok();
+        self.run("audit verify prove.jsonl --keys keys.json").ok();
         self.run("audit witness checkpoint.txt --keys keys.json --once")
             .ok();
     }

@@ -316,6 +316,11 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
             set.write(0, "first");
             run(&mut by("ada", "access require drain --approvals 1")).ok();
             assert_ne!(run(&mut by("ada", "redis remove db n2")).code, 0);
+            assert!(
+                run(&mut by("ada", "shards change db --replicas 2"))
+                    .err
+                    .contains("approve")
+            );
         }
         set.start_redis(n);
         set.spawn_agent(n);

@@ -27,6 +27,8 @@ pub const APPROVALS_MAX: u32 = 16;
 pub const APPROVED_WITHIN_MS: std::ops::RangeInclusive<u64> = 1_000..=30 * 24 * 3_600_000;
 /// Most changes that wait at the same time.
 pub const CHANGES_MAX: usize = 1_000;
+/// The same for one user from feature level 3 on, so that no team keeps the others from asking.
+const CHANGES_OF_USER_MAX: usize = 100;
 /// How many overrides are remembered.
 pub const OVERRIDES_MAX: usize = 16;
 
@@ -259,8 +261,21 @@ impl State {
         let mut same = store.waiting.iter();
         let same = same.find(|(_, waiting)| waiting.by == by && waiting.change == change);
         let (number, missing) = if let Some((number, waiting)) = same {
-            (*number, waiting.missing(waiting.approved_by.len()))
+            // Some approvers may have lost their role.
+            (
+                *number,
+                waiting
+                    .missing(waiting.approved_by.len())
+                    .max(basis.is_some().into()),
+            )
         } else {
+            let own = store.waiting.values().filter(|it| it.by == by).count();
+            if basis.is_some() && own >= CHANGES_OF_USER_MAX {
+                let limit = Message::WaitingChangesLimit {
+                    max: CHANGES_OF_USER_MAX as u64,
+                };
+                return Err(validate::beyond(Quantity::WaitingChanges, own + 1, limit));
+            }
             if store.waiting.len() >= CHANGES_MAX {
                 return Err(validate::beyond(
                     Quantity::WaitingChanges,

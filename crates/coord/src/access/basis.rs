@@ -1,9 +1,12 @@
 //! What a waiting change was asked about. Once that differs, the change lapses, since it would do
 //! something that nobody has asked for.
 
-use quorate_types::{ChangeNumber, GroupName, Revision, ShardOrder, ShardSpec, TenureNumber};
+use quorate_types::{
+    Action, ApprovalRule, ChangeNumber, GroupName, Revision, ShardOrder, ShardSpec, TenureNumber,
+};
 use serde::{Deserialize, Serialize};
 
+use super::AccessChange;
 use super::approvals::AskedChange;
 use crate::command::Command;
 use crate::shards::command::ShardCommand;
@@ -19,6 +22,8 @@ pub(crate) struct Basis {
     tenure: Option<TenureNumber>,
     /// The settings that a change of a set replaces.
     spec: Option<ShardSpec>,
+    /// The rules that a change weakens or ends.
+    rules: Vec<(Action, ApprovalRule)>,
 }
 
 impl State {
@@ -57,6 +62,25 @@ impl State {
                 _ => Basis::default(),
             },
             Command::Shards(ShardCommand::Resize(it)) => of_set(&it.set),
+            Command::Shards(ShardCommand::AcceptLoss { name, .. })
+                if self.shard_spec(name).is_some() =>
+            {
+                of_set(name)
+            }
+            Command::Shards(ShardCommand::AcceptLoss { name, .. }) => of_group(name),
+            Command::Access { change } => {
+                let is_concerned = |of: Action| match change {
+                    AccessChange::Require { action, .. } => *action == of,
+                    other => *other == AccessChange::Disable,
+                };
+                Basis {
+                    rules: self
+                        .approval_rules()
+                        .filter(|it| is_concerned(it.0))
+                        .collect(),
+                    ..Basis::default()
+                }
+            }
             _ => Basis::default(),
         }
     }

@@ -123,9 +123,28 @@ impl State {
                 only_if(drains(&start.0), Action::Drain)
             }
             Command::SteerShards {
-                order: ShardOrder::Drain { .. },
+                order: ShardOrder::Drain { .. } | ShardOrder::Move { .. },
             } => vec![Action::Drain],
             Command::Shards(ShardCommand::Resize(it)) => only_if(!it.is_added, Action::Drain),
+            Command::SteerShards {
+                order: ShardOrder::Change { set, spec },
+            } => {
+                let old = self.shard_spec(set).unwrap_or(spec);
+                // With fewer replicas, fewer must confirm a write too.
+                let shrinks = spec.replicas < old.replicas;
+                let evicts = shrinks
+                    || spec.group.require != old.group.require
+                    || spec.spread != old.spread
+                    || spec.away_max_ms < old.away_max_ms;
+                [
+                    only_if(
+                        shrinks || self.may_cut_tenure(&envelope.command),
+                        Action::ForcedTransfer,
+                    ),
+                    only_if(evicts, Action::Drain),
+                ]
+                .concat()
+            }
             Command::RevokeLease { .. } => {
                 only_if(self.ends_foreign_lease(envelope), Action::RevokeSession)
             }

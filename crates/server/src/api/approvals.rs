@@ -173,6 +173,12 @@ impl ApiState {
         Ok(api::Decided { revision, missing })
     }
 
+    /// Whether a change of members goes through the state first, for approvals or the audit log.
+    pub(crate) fn asks_for_members(&self) -> bool {
+        let state = &self.publisher.version().state;
+        state.is_guarded() || state.is_recorded()
+    }
+
     /// Changes the membership, unless that needs approvals.
     pub(super) async fn change_members(
         &self,
@@ -180,7 +186,7 @@ impl ApiState {
         request: api::ChangeMembers,
     ) -> Result<api::Membership, ApiError> {
         let change = self.change_of(request.change)?;
-        if !request.dry_run && self.publisher.version().state.is_guarded() {
+        if !request.dry_run && self.asks_for_members() {
             // What would be refused in the end is refused at once.
             self.make_members(change.clone(), true).await?;
             let (outcome, _) = self

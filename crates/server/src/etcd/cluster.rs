@@ -80,7 +80,7 @@ impl Etcd {
         caller: &Caller,
         change: MemberChange,
     ) -> Result<Arc<Configuration>, Status> {
-        if self.api.publisher.version().state.is_guarded() {
+        if self.api.asks_for_members() {
             // What would be refused in the end is refused at once.
             self.make_members(change.clone(), true).await?;
             self.apply(caller, ask_for_members(&change)).await?;

@@ -76,18 +76,21 @@ impl Keeper {
         let mut scrubbed = Instant::now();
         while view.readable.wait_for(|items| *items > 0).await.is_ok() {
             let since = Instant::now();
-            let is_whole = self.round().await.unwrap_or_else(|error| {
+            let round = self.round().await;
+            let has_tried_all = round.is_ok() && self.fetcher.silent.is_empty();
+            let is_whole = round.unwrap_or_else(|error| {
                 tracing::error!(%error, "cannot write the audit log's folder `record`");
                 false
             });
-            view.is_copying.send_replace(false);
+            view.is_copying.send_replace(!is_whole && !has_tried_all);
             metrics.audit_damaged.set(f64::from(!is_whole));
             if view.is_damaged.send_replace(!is_whole) && is_whole {
                 tracing::info!("the audit log is whole again");
             }
             // Damage that nobody can repair must not keep a processor busy.
             sleep(since.elapsed().clamp(PAUSE_MIN, CHECK_INTERVAL)).await;
-            let pause = CHECK_INTERVAL.max(since.elapsed() * 4 * u32::from(!is_whole));
+            let pause =
+                CHECK_INTERVAL.max(since.elapsed() * 4 * u32::from(!is_whole && has_tried_all));
             let is_alarmed = timeout(pause, view.alarm.notified()).await.is_ok();
             if is_alarmed || scrubbed.elapsed() >= SCRUB_INTERVAL {
                 (self.checked, scrubbed) = (BTreeMap::new(), Instant::now());

@@ -15,7 +15,7 @@ const COPY_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 impl RecordView {
-    /// Waits until this server has `size` items, apart from those that no peer could give it.
+    /// Waits until this server has `size` items, apart from those that all its peers lack too.
     pub(super) async fn copied(&self, publisher: &Publisher, size: u64) {
         loop {
             let reader = self.reader(&publisher.version().state).await;
@@ -25,7 +25,7 @@ impl RecordView {
                     it.prove_continuation(it.tree.size()).is_some()
                 })
                 .await;
-                if *self.is_damaged.borrow() || has_root && !*self.is_copying.borrow() {
+                if !*self.is_copying.borrow() && (has_root || *self.is_damaged.borrow()) {
                     return;
                 }
             }
@@ -65,6 +65,15 @@ impl ApiState {
                 _ = answers.wait_for(|all| staying.iter().any(|it| all.get(it) >= Some(&size))) => {}
             }
         };
-        timeout(COPY_TIMEOUT, copied).await.map_err(|_| "no remaining server has confirmed its copy of the audit log; try again when one runs and has copied it")
+        if timeout(COPY_TIMEOUT, copied).await.is_ok() {
+            return Ok(());
+        }
+        // Nothing more can be copied from a dead member, and it must be possible to remove that.
+        match self.peers.path(leaving) {
+            Some(path) if !path.answers().await => Ok(()),
+            _ => Err(
+                "no remaining server has confirmed its copy of the audit log; try again when one runs and has copied it",
+            ),
+        }
     }
 }

@@ -46,7 +46,12 @@ impl Trust {
             )
         });
         let mut trust = Self(keys.collect());
+        let current = trust.clone();
         trust.extend(history);
+        // Any other key of this history is gone, even if it came last.
+        for (key, it) in &mut trust.0 {
+            it.is_retired |= !current.0.contains_key(key);
+        }
         trust
     }
 
@@ -68,10 +73,9 @@ impl Trust {
 
     /// Takes the servers' word for their keys.
     pub(super) async fn fetch(client: &Client) -> anyhow::Result<Self> {
-        Ok(Self::new(
-            &client.proof_keys().await?,
-            &fetch_history(client).await?,
-        ))
+        // In this order, a key that joins meanwhile does not look retired.
+        let history = fetch_history(client).await?;
+        Ok(Self::new(&client.proof_keys().await?, &history))
     }
 
     /// Adds the keys for which trusted ones vouch. True if those are all of the history.

@@ -135,6 +135,15 @@ async fn note_gaps(
         }
     };
     let follow = |line: Line| {
+        let is_first =
+            line.number == 0 && line.facts.change == Some(Message::Record { is_on: true });
+        if is_first
+            && [*times.start(), *times.end()]
+                .iter()
+                .any(|it| (1..line.at_ms).contains(it))
+        {
+            output::note(format!("note: the audit log begins later: {}", line.text()));
+        }
         note(gap.take(), line.at_ms);
         gap = matches!(
             line.facts.change,
@@ -178,7 +187,15 @@ pub(super) async fn show(
     let times =
         when.since.map_or(0, |it| it.0)..=when.until.or(when.at).map_or(u64::MAX, |it| it.0);
     let kept = when.from_item.max(log.complete_from)..log.size;
-    note_gaps(&client, kept, &times).await?;
+    note_gaps(&client, kept.clone(), &times).await?;
+    if let Some(Subject::Key(key)) = &about {
+        let (from, is_recorded) =
+            super::prefixes::note_gaps(&client, kept, key, &log.key_prefixes, &times).await?;
+        if when.at.is_some() {
+            anyhow::ensure!(is_recorded, leaders::unknown("that key was not recorded"));
+            range.start = range.start.max(from);
+        }
+    }
     let wants_leader = when.at.is_some() && about == Some(Subject::Servers);
     let mut has_all = true;
     if let Some(at) = when.at {

@@ -79,7 +79,7 @@ pub(super) async fn follow(
                 Err(error)
                     if error
                         .downcast_ref::<quorate_client::Error>()
-                        .is_some_and(|it| *it.kind() != quorate_client::ErrorKind::Denied) =>
+                        .is_some_and(|it| !is_denial(it)) =>
                 {
                     output::note(format!("note: {endpoint} was not checked: {error:#}"));
                     unreachable = Some(error);
@@ -99,6 +99,11 @@ pub(super) async fn follow(
             None => return unreachable.filter(|_| checked == 0).map_or(Ok(0), Err),
         }
     }
+}
+
+fn is_denial(error: &quorate_client::Error) -> bool {
+    *error.kind() == quorate_client::ErrorKind::Denied
+        || error.to_string().contains("authentication failed")
 }
 
 fn load(file: &Path) -> Result<Option<Checkpoint>, Failure> {
