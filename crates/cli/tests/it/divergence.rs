@@ -364,7 +364,7 @@ fn renewal_of_a_key_that_the_leader_has_lost_is_held() {
 }
 
 #[test]
-fn a_key_ends_with_the_later_expiry_time_or_the_write_is_held() {
+fn a_key_ends_with_the_later_expiry_time() {
     if !has_redis() {
         return;
     }
@@ -372,18 +372,19 @@ fn a_key_ends_with_the_later_expiry_time_or_the_write_is_held() {
     commands(
         &set,
         0,
-        "set best:a 5 ex 900; set best:b 5 ex 900; sadd tags x; expire tags 900; wait 2 0",
+        "set best:a 5 ex 900; set best:b 5 ex 900; sadd tags x; expire tags 900; set user:a 1 ex 900; set user:b 1 ex 900; wait 2 0",
     );
     let (old, new) = diverge(
         &mut set,
-        "set best:a 5 ex 5000; set best:b 4; multi; persist tags; expire tags 5000; exec",
+        "set best:a 5 ex 5000; set best:b 4; multi; persist tags; expire tags 5000; exec; \
+         expire user:a 5000; persist user:b; multi; persist user:a; expire user:b 500; decr stock:a; exec",
     );
     set.spawn_agent(old);
     wait_state(&set, "1", "saved");
-    assert!(
-        divergence(&set, &["merge", "1"])
-            .ok()
-            .contains("expires sooner")
+    divergence(&set, &["merge", "1"]).ok();
+    assert_eq!(
+        commands(&set, new, "get best:b; ttl best:b; ttl user:a; ttl user:b"),
+        "5 -1 -1 -1"
     );
     for ttl in commands(&set, new, "ttl best:a; ttl tags").split(' ') {
         assert!(ttl.parse::<i64>().unwrap() > 4_000, "{ttl}");

@@ -42,6 +42,7 @@ impl Stored {
         let tenures = own.map(|it| self.history(it)).unwrap_or_default();
         let fork = DataPosition::last_common(&tenures, &theirs);
         let has_gap = fork.is_some_and(|it| copy.fork.is_some() && self.may_have_gap(log, it));
+        let last = self.led.max(self.joined);
         let has_diverged = match (fork, log) {
             (Some(_), _) => has_gap || own > fork,
             (None, Log::History { is_empty: true, .. }) => false,
@@ -52,12 +53,12 @@ impl Stored {
                     id, offset: None, ..
                 },
             ) if copy.origin.as_ref() != Some(id) => false,
-            // Nothing can be compared, as after a restart from an append-only file. Only a former
-            // primary is likely to have writes of its own.
-            (None, _) => self.led > FencingToken::ZERO && self.led >= self.joined,
+            // Nothing can be compared, as after a restart from an append-only file. A copy that
+            // has led or followed only earlier tenures may have writes that this one lacks.
+            (None, _) => last > FencingToken::ZERO && last < token,
         };
         let end = own.unwrap_or(DataPosition {
-            token: self.led,
+            token: last,
             offset: 0,
         });
         let successor = theirs

@@ -47,8 +47,7 @@ local function is_precise(number)
   return number < 2 ^ 53 and number > -2 ^ 53
 end
 
--- `merging` makes `EXISTS` of a time that the tail removes later.
-local SETS_EXPIRY = { PEXPIREAT = true, PERSIST = true, EXISTS = true }
+local SETS_EXPIRY = { PEXPIREAT = true, PERSIST = true }
 
 -- Sets the edit's `before` and `after`. Returns a reason if it cannot be applied.
 local function propose(edit, numbers)
@@ -69,12 +68,11 @@ local function propose(edit, numbers)
   local before = numbers[edit.cell] or edit.assumed or read_number(edit)
   if before and edit.action == 'add' then
     after = before + after
-  elseif before and edit.action == 'max' and before > after then
+  elseif before and edit.action == 'max' and before >= after then
     local leaders = ARGV[edit.first] == 'SET' and call('PEXPIRETIME', edit.key) or -1
-    if leaders >= 0 and leaders < (tonumber(edit.expires) or math.huge) then
-      return "the leader's value is higher, but expires sooner"
-    end
-    after, edit.loses = before, true
+    edit.renews = leaders >= 0 and leaders < (tonumber(edit.expires) or math.huge)
+    edit.keeps_value, edit.is_outbid = true, before > after
+    after, edit.loses = before, edit.is_outbid and not edit.renews
   elseif before and edit.only_rises then
     after = math.max(before, after)
   end
@@ -118,7 +116,7 @@ local function decide(edits, held)
     local reason = held[edit.id] and 'an earlier write to its key is not merged' or propose(edit, numbers)
     if reason then return 'h' .. reason end
     loses = loses and edit.loses
-    is_outbid = is_outbid or edit.action == 'max' and edit.loses
+    is_outbid = is_outbid or edit.is_outbid
     has_other_rule = has_other_rule or edit.action ~= 'max' and edit.action ~= 'extend'
   end
   if loses then return 's' end
@@ -141,6 +139,10 @@ local function apply(edit)
   select_db(edit.db)
   if edit.action == 'extend' then return call('PEXPIREAT', edit.key, ARGV[edit.last], 'GT') end
   local expires = edit.expires ~= ''
+  if edit.keeps_value then
+    if not edit.renews then return nil end
+    return expires and call('PEXPIREAT', edit.key, edit.expires, 'GT') or call('PERSIST', edit.key)
+  end
   -- Only a key that has none of the leader's data gets a time. Others keep the later one.
   local gets_time = expires and call('EXISTS', edit.key) == 0
   if expires and not gets_time and ARGV[edit.first] == 'SET' then
