@@ -77,6 +77,13 @@ impl Contact {
         Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100))
     }
 
+    /// Waits until this server is too far behind for watches.
+    pub(crate) async fn lagged(&self) {
+        while !self.has_caught_up() || self.check_lag(WATCH_LAG_MAX).is_ok() {
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+
     /// Waits until no leader was known for [`NO_LEADER_TIME`].
     pub(crate) async fn lost(&self) -> ApiError {
         let mut seen = self.0.subscribe();

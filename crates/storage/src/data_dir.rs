@@ -376,7 +376,7 @@ fn lock_dir(path: &Path, create: bool) -> Result<(OsDisk, File), StorageError> {
         .open(&lock_path)
         .map_err(failed)?;
     match rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => {}
+        Ok(()) => crate::disk::inherit_owner(&lock_path),
         Err(rustix::io::Errno::WOULDBLOCK) => return Err(in_use(path, &lock_path)),
         Err(error) => return Err(failed(error.into())),
     }

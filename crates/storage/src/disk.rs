@@ -218,6 +218,16 @@ fn open_dir(path: &Path) -> io::Result<OwnedFd> {
     )?)
 }
 
+/// Gives a file that root has made to the user of its directory, who must be able to open it.
+pub(crate) fn inherit_owner(path: &Path) {
+    if rustix::process::geteuid().is_root()
+        && let Some(Ok(directory)) = path.parent().map(rustix::fs::stat)
+    {
+        // Some file systems refuse this.
+        std::os::unix::fs::lchown(path, Some(directory.st_uid), None).ok();
+    }
+}
+
 impl Disk for OsDisk {
     type File = OsFile;
 
@@ -226,11 +236,7 @@ impl Disk for OsDisk {
         options.read(true).write(true).create(true).truncate(true);
         let path = self.dir.path.join(name);
         let file = options.open(&path)?;
-        if rustix::process::geteuid().is_root() {
-            // The directory's user must be able to open it. Some file systems refuse this.
-            let owner = rustix::fs::fstat(&self.dir.fd)?;
-            std::os::unix::fs::lchown(path, Some(owner.st_uid), None).ok();
-        }
+        inherit_owner(&path);
         Ok(OsFile(file))
     }
 

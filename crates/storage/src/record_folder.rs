@@ -135,6 +135,8 @@ impl RecordFolder {
         let write = || {
             fs::create_dir_all(&self.0)?;
             let mut file = File::create(&new)?;
+            crate::disk::inherit_owner(&self.0);
+            crate::disk::inherit_owner(&new);
             file.write_all(&encode(items))?;
             file.sync_data()?;
             fs::rename(&new, &path)?;

@@ -53,6 +53,7 @@ impl RecordNames {
         let path = folder.path_of(first, "names");
         if read_or_empty(&path) != bytes {
             fs::write(&path, &bytes).map_err(failed("write", &path))?;
+            crate::disk::inherit_owner(&path);
         }
         Ok(Self {
             first,

@@ -71,6 +71,9 @@ impl RecordFolder {
                     .open(self.hashes_path(level))
             };
             let file = open().or_else(|_| fs::create_dir_all(&self.0).and_then(|()| open()))?;
+            if from == 0 {
+                crate::disk::inherit_owner(&self.hashes_path(level));
+            }
             file.write_all_at(
                 &Vec::from_iter(hashes.iter().flat_map(|it| it.0)),
                 from * HASH_BYTES,

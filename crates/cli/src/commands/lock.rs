@@ -139,6 +139,18 @@ impl LockArgs {
             Some(wait) => match tokio::time::timeout(wait, kv.lock(session, &self.name)).await {
                 Ok(result) => result,
                 Err(_) => {
+                    let queue = kv
+                        .range(Read::of(KeyRange::prefix(format!("{}/", self.name))).count_only());
+                    if matches!(tokio::time::timeout(Duration::from_secs(1), queue).await, Ok(Ok(it)) if it.count == 0)
+                    {
+                        let message = format!(
+                            "lock `{}` is free, but the servers did not grant it within {wait:?}",
+                            self.name
+                        );
+                        return Err(Failure::new(Code::Unavailable, message)
+                            .with_hint("see `quorate status`")
+                            .into());
+                    }
                     let message = format!("lock `{}` was not free within {wait:?}", self.name);
                     return Err(Failure::new(Code::Conflict, message).into());
                 }

@@ -165,7 +165,7 @@ impl Memory {
     }
 
     /// Describes a shortage for people.
-    pub(super) fn shortage(&self) -> Option<String> {
+    pub(crate) fn shortage(&self) -> Option<String> {
         let own = self.pressure_at(self.with_reserve());
         if self.write_pressure() > own {
             return Some("another server's or a witness's memory is short".into());

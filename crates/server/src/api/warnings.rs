@@ -18,6 +18,12 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
             .admission
             .overload()
             .map(|why| Warning::new("overloaded", format!("it is overloaded: {why}"))),
+        api.peers.memory.shortage().map(|why| {
+            Warning::new(
+                "memory_short",
+                format!("it refuses some writes: {why}; see docs/guides/overload.md#memory"),
+            )
+        }),
         api.record.is_damaged.borrow().then(of_audit_damage),
         api.calls
             .traces

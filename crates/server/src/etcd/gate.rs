@@ -83,6 +83,7 @@ impl Gate {
         if needs_leader && self.etcd.api.contact.check(NO_LEADER_TIME).is_err() {
             return led::refusal().into_http();
         }
+        let is_watch = request.uri().path() == "/etcdserverpb.Watch/Watch";
         let header = request.headers().get("grpc-timeout");
         let response = match header.and_then(|it| quorate_wire::grpc_timeout(it.to_str().ok()?)) {
             // Not every client cancels a call at its deadline, and a `Lock` would stay in line.
@@ -97,7 +98,7 @@ impl Gate {
         }
         let response = answers::finish(response);
         match needs_leader {
-            true => led::end_without_leader(response, Arc::clone(&self.etcd.api)),
+            true => led::end_without_leader(response, Arc::clone(&self.etcd.api), is_watch),
             false => response,
         }
     }

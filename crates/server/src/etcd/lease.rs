@@ -237,7 +237,10 @@ impl Lease for Etcd {
         if !keys {
             return Ok(Response::new(answer));
         }
+        drop(version);
+        let publisher = Arc::clone(&self.api.publisher);
         self.aside(&caller.clone(), move || {
+            let version = publisher.version();
             let keys = || version.state.kv().lease_keys(lease);
             caller.check(version.state.auth(), |auth, user| {
                 auth.check_lease_read(user, lease, &version.state.kv().lease_lookup())
@@ -257,7 +260,10 @@ impl Lease for Etcd {
         self.check_rate(&caller)?;
         let version = self.read(&caller, false).await?;
         let header = self.header(version.state.kv().revision());
+        drop(version);
+        let publisher = Arc::clone(&self.api.publisher);
         self.aside(&caller.clone(), move || {
+            let version = publisher.version();
             // As in etcd, this needs the right to read all keys of all leases.
             let keys = version.state.kv().lease_lookup();
             caller.check(version.state.auth(), |auth, user| {

@@ -26,9 +26,19 @@ pub(super) fn refusal() -> Status {
     errors::of_refusal(Refusal::NoLeader)
 }
 
-/// Ends an answer with an error once this server has been without a leader for a while.
-pub(super) fn end_without_leader(answer: Response<Body>, api: Arc<ApiState>) -> Response<Body> {
-    let lost = async move { drop(api.contact.lost().await) };
+/// Ends an answer with an error once this server has been without a leader for a while, and a
+/// watch also once the server lags. Keep-alives still work then.
+pub(super) fn end_without_leader(
+    answer: Response<Body>,
+    api: Arc<ApiState>,
+    is_watch: bool,
+) -> Response<Body> {
+    let lost = async move {
+        tokio::select! {
+            _ = api.contact.lost() => {}
+            () = api.contact.lagged(), if is_watch => {}
+        }
+    };
     answer.map(|body| {
         Body::new(WhileLed {
             body: Some(body),
