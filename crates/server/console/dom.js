@@ -56,7 +56,8 @@ export function patch(parent, ...children) {
     else if (
       shown instanceof HTMLElement &&
       next instanceof HTMLElement &&
-      shown.tagName === next.tagName
+      shown.tagName === next.tagName &&
+      shown.dataset.key === next.dataset.key
     ) {
       copyAttributes(shown, next);
       patch(shown, [...next.childNodes]);

@@ -153,7 +153,8 @@ export function command(purpose, words, ...names) {
   const line = ["quorate", words, ...separator, ...texts.map(quoted)].join(" ");
   return h(
     "div.command",
-    {},
+    // A focused button must not come to stand for another command.
+    { "data-key": line },
     h("div", {}, h("small", {}, purpose), h("code", {}, line)),
     h("button", { type: "button", "aria-label": `Copy: ${purpose}` }, "Copy"),
   );

@@ -141,7 +141,7 @@ impl History {
     }
 
     /// Two confirmed keep-alives of one stream were so far apart.
-    pub(crate) fn note_keep_alive(&self, ttl_ms: u64, gap: Duration) {
+    pub(crate) fn note_keep_alive(&self, session: SessionId, ttl_ms: u64, gap: Duration) {
         let mut events = lock(&self.events);
         let gap_ms = gap.as_millis() as u64;
         if (ttl_ms / 4 * 3..ttl_ms).contains(&gap_ms) {
@@ -151,6 +151,7 @@ impl History {
                     late,
                     LateKeepAlive {
                         at_ms,
+                        session,
                         ttl_ms,
                         gap_ms,
                     },

@@ -38,6 +38,14 @@ pub(crate) struct Span {
 }
 
 impl Span {
+    /// With an id that all servers agree on.
+    pub(crate) fn seeded(self, seed: u64) -> Self {
+        Self {
+            id: fastrand::Rng::with_seed(seed).u64(1..).into(),
+            ..self
+        }
+    }
+
     fn context(self, flags: TraceFlags, is_remote: bool) -> SpanContext {
         SpanContext::new(
             self.trace.0.into(),

@@ -75,6 +75,10 @@ fn failovers(reports: &[Report]) -> BTreeMap<Cause, Failovers> {
     for (cause, counted) in best.values().flat_map(|it| &it.failovers) {
         sums.entry(*cause).or_default().add(*counted);
     }
+    // The wait for a hung database is counted apart from the rest of its failover.
+    for it in sums.values_mut() {
+        it.leaderless_ms_max = it.leaderless_ms_max.max(it.leaderless_ms / it.count.max(1));
+    }
     sums
 }
 
@@ -110,12 +114,26 @@ impl AdviseArgs {
 
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let (reports, mut missing) = self.gather(context).await?;
-        let mut advice = Vec::new();
+        let (mut advice, mut ttl_ms_min) = (Vec::new(), None);
         match context.client()?.list_nodes().await {
-            Ok(list) => advice = nodes::advise(&reports, &list.nodes, missing.is_empty()),
+            Ok(list) => {
+                advice = nodes::advise(&reports, &list.nodes, missing.is_empty());
+                ttl_ms_min = list
+                    .nodes
+                    .iter()
+                    .filter_map(|it| it.session.map(|_| it.ttl_ms))
+                    .min();
+            }
             Err(error) => missing.push(format!("a quorum: {error}")),
         }
-        advice.extend(servers::advise(&reports));
+        advice.extend(servers::advise(&reports, ttl_ms_min));
+        // A longer election timeout needs longer TTLs.
+        if advice
+            .iter()
+            .any(|it| it.code == "election_timeout_too_short")
+        {
+            advice.retain(|it| it.code != "ttl_too_long");
+        }
         advice.extend(growth::advise(&reports));
         let observed_s = reports.iter().map(observed_s).max().unwrap_or(0);
         let findings = Findings {

@@ -92,13 +92,24 @@ fn a_crash_loop_is_flapping_and_needs_no_longer_ttl() {
         flapping = node(&cluster, "n1", "1s");
     }
     await_phase(&cluster, "n1", "active");
-    let drain = eventually("flapping", || command(&cluster, "node_flaps"));
+    assert!(eventually("flapping", || command(&cluster, "node_flaps")).contains("contend"));
     assert_eq!(command(&cluster, "ttl_too_short"), None);
     let _steady = Process::spawn(
         &mut cluster.quorate(&["contend", "n1", "--name", "n2", "--", "sleep", "600"]),
     );
     eventually("n2 contends", || {
         run(&cluster, "why n1").contains("n2").then_some(())
+    });
+    flapping.kill();
+    eventually("n2 leads", || {
+        run(&cluster, "why n1").contains("active, n2").then_some(())
+    });
+    let _back = node(&cluster, "n1", "1s");
+    eventually("n1 is back", || {
+        run(&cluster, "node list").contains("n1").then_some(())
+    });
+    let drain = eventually("a drain", || {
+        command(&cluster, "node_flaps").filter(|it| it.contains("drain"))
     });
     run(&cluster, &drain.replace("quorate ", "").replace('\'', ""));
     assert!(run(&cluster, "why n1").contains("active, n2"));

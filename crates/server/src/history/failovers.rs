@@ -34,6 +34,7 @@ struct Failover {
     began: SystemTime,
     groups: u64,
     unled: u64,
+    was_alone: bool,
     led: Failovers,
 }
 
@@ -244,6 +245,7 @@ impl Tracker {
             was_connected: events.connected.contains(&session),
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             was_unhealthy: false,
+            was_alone: failover.is_some_and(|it| it.was_alone),
             has_agent: at.state.knows_agent(&node),
             session,
             node,
@@ -269,6 +271,7 @@ impl Tracker {
                 was_connected: false,
                 back_after_ms: None,
                 was_unhealthy: true,
+                was_alone: false,
                 has_agent: true,
             };
             tokio::spawn(super::unhealthy::note_release(
@@ -300,20 +303,24 @@ impl Tracker {
             let made_up =
                 || TraceId(fastrand::Rng::with_seed(at.api.cluster.0 ^ at.entry.index.0).u128(1..));
             Failover {
-                span: traces.root(
-                    Some(at.entry.trace)
-                        .filter(|it| it.0 > 0)
-                        .unwrap_or_else(made_up),
-                ),
+                span: traces
+                    .root(
+                        Some(at.entry.trace)
+                            .filter(|it| it.0 > 0)
+                            .unwrap_or_else(made_up),
+                    )
+                    .seeded(key.0.0.rotate_left(32) ^ key.1.map_or(0, |it| it.0)),
                 cause,
                 node: tenure.node.iter().map(NodeName::as_str).collect(),
                 began: at.now - Duration::from_millis(ttl_ms),
                 groups: 0,
                 unled: 0,
+                was_alone: false,
                 led: Failovers::default(),
             }
         });
         (failover.groups, failover.unled) = (failover.groups + 1, failover.unled + 1);
+        failover.was_alone |= cause == Cause::Expired && is_left();
         let phase_began =
             (traces.is_on() && failover.groups <= TRACED_GROUPS_MAX).then_some(at.now);
         self.gaps.insert(

@@ -125,6 +125,9 @@ pub struct Expiry {
     /// Whether an agent is known for the node.
     #[serde(default)]
     pub has_agent: bool,
+    /// Whether one of its groups had no other contender.
+    #[serde(default)]
+    pub was_alone: bool,
 }
 
 impl Expiry {
@@ -140,6 +143,8 @@ impl Expiry {
 pub struct LateKeepAlive {
     /// When.
     pub at_ms: u64,
+    /// Its session.
+    pub session: SessionId,
     /// Its session's TTL.
     pub ttl_ms: u64,
     /// The time since the one before.

@@ -61,7 +61,7 @@ fn names(expiries: &[&Expiry]) -> String {
     }
 }
 
-fn set_ttl(ttl_ms: u64) -> String {
+pub(super) fn set_ttl(ttl_ms: u64) -> String {
     format!(
         "quorate contend --ttl {}s ...   # or `ttl` in the SDK's options or the agent's file",
         ttl_ms / 1_000
@@ -101,7 +101,11 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
 }
 
 /// Pauses that end just in time cost no session, but `contend` has stopped its command by then.
-fn nearly_expires(ttl_ms: u64, reports: &[Report]) -> Option<Advice> {
+fn nearly_expires(ttl_ms: u64, reports: &[Report], nodes: &[NodeView]) -> Option<Advice> {
+    let live: BTreeMap<_, _> = nodes
+        .iter()
+        .filter_map(|it| Some((it.session?.id, &it.spec.name)))
+        .collect();
     // One incident shows at all servers.
     let of_server = |report: &Report| {
         let late = report
@@ -109,13 +113,17 @@ fn nearly_expires(ttl_ms: u64, reports: &[Report]) -> Option<Advice> {
             .late_keep_alives
             .iter()
             .filter(|it| it.ttl_ms == ttl_ms);
-        Vec::from_iter(late.map(|it| it.gap_ms))
+        Vec::from_iter(late.filter_map(|it| Some((it.gap_ms, *live.get(&it.session)?))))
     };
     let gaps = reports.iter().map(of_server).max_by_key(Vec::len)?;
-    let better = ttl_for(covering(gaps.clone())?);
+    let better = ttl_for(covering(gaps.iter().map(|it| it.0).collect())?);
     Some(Advice {
         code: "ttl_too_short",
-        problem: format!("the TTL of {} is too short", time(ttl_ms)),
+        problem: format!(
+            "the TTL of {} is too short for nodes such as {}",
+            time(ttl_ms),
+            gaps.last()?.1
+        ),
         evidence: format!(
             "{} times a node's keep-alive came after over three quarters of it",
             gaps.len()
@@ -150,7 +158,7 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
         && better * 3 <= ttl_ms
         && expiries
             .iter()
-            .all(|it| !(it.was_connected && it.back_after_ms.is_some()));
+            .all(|it| !it.was_connected);
     (is_needless && costly >= EVENTS_MIN).then(|| Advice {
         code: "ttl_too_long",
         problem: format!("the TTL of {} is needlessly long for {}", time(ttl_ms), names(expiries)),
@@ -170,13 +178,17 @@ fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
         &recent.first()?.node,
         recent.iter().map(|it| it.groups).sum::<u64>(),
     );
-    (recent.len() >= FLAPS_MIN && groups > 0).then(|| Advice {
+    let advice = (recent.len() >= FLAPS_MIN && groups > 0).then(|| Advice {
         code: "node_flaps",
         problem: format!("node {node} is flapping: it crashes or loses its network, and returns"),
         evidence: format!("it failed {} times in the last hour, which cost {groups} failovers", recent.len()),
         effect: "it is not elected until you have repaired and uncordoned it; run this while it is up, and only if its groups have another contender that may be elected".into(),
         command: format!("quorate node drain -- '{}'", node.as_str().replace('\'', r"'\''")),
-    })
+    })?;
+    if !recent.last()?.was_alone {
+        return Some(advice);
+    }
+    Some(Advice { effect: "a group has no other contender, so do not drain it; a second contender takes over while this node is down".into(), command: "quorate contend GROUP -- COMMAND   # on another host".into(), ..advice })
 }
 
 /// Draining several nodes could leave no contender, and their cause is probably a common one.
@@ -223,7 +235,7 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
         advice.extend(
             ttls_in_use
                 .iter()
-                .filter_map(|it| nearly_expires(*it, reports)),
+                .filter_map(|it| nearly_expires(*it, reports, nodes)),
         );
     }
     if is_complete {

@@ -35,7 +35,7 @@ fn silences(reports: &[Report]) -> impl Iterator<Item = u64> {
         .map(|it| it.silent_ms)
 }
 
-fn timeout_too_short(reports: &[Report]) -> Option<Advice> {
+fn timeout_too_short(reports: &[Report], ttl_ms_min: Option<u64>) -> Option<Advice> {
     let current = reports.iter().map(|it| it.detection_min_ms).min()?;
     let brief: Vec<_> = silences(reports)
         .filter(|it| (current..=SILENCE_MS_MAX).contains(it))
@@ -58,7 +58,14 @@ fn timeout_too_short(reports: &[Report]) -> Option<Advice> {
             brief.iter().filter(|it| **it < better).count(),
             time(better * 10)
         ),
-        command: set_timeout(better, reports),
+        // With shorter TTLs, each pause of the leader would interrupt the groups instead.
+        command: match ttl_ms_min.is_some_and(|it| it < better * 10) {
+            true => format!(
+                "{}; do that first, then ask again",
+                super::nodes::set_ttl(better * 10)
+            ),
+            false => set_timeout(better, reports),
+        },
     })
 }
 
@@ -114,8 +121,8 @@ fn fragile_quorum(report: &Report) -> Option<Advice> {
     })
 }
 
-pub(super) fn advise(reports: &[Report]) -> impl Iterator<Item = Advice> {
-    let timeout = timeout_too_short(reports).or_else(|| timeout_too_long(reports));
+pub(super) fn advise(reports: &[Report], ttl_ms_min: Option<u64>) -> impl Iterator<Item = Advice> {
+    let timeout = timeout_too_short(reports, ttl_ms_min).or_else(|| timeout_too_long(reports));
     timeout
         .into_iter()
         .chain(reports.iter().filter_map(slow_disk))

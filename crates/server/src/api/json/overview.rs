@@ -169,6 +169,15 @@ impl Ask {
         if operations.is_none() {
             all.extend(self.unhealthy_team_nodes());
         }
+        let draining = self.version.state.nodes().filter(|it| {
+            it.admission == quorate_types::NodeAdmission::Draining && it.load.tenures > 0
+        });
+        all.extend(draining.take(10).map(|it| {
+            Warning::new(
+                "node_draining",
+                format!("node {} is being drained, and still leads", it.spec.name),
+            )
+        }));
         all.extend(warnings::of_alarms(&self.version));
         all.extend(
             operations
