@@ -374,7 +374,12 @@ impl World {
             }
             Output::Send { to, message } => self.send(server, server_of(to), message),
             Output::SendAfterPersist { write, to, message } => {
-                let at_once = self.is_planted(Plant::SendBeforePersist);
+                let acknowledges = matches!(
+                    message,
+                    PeerMessage::Consensus(Message::AppendResponse { .. })
+                );
+                let at_once = self.is_planted(Plant::SendBeforePersist)
+                    || self.is_planted(Plant::VoteBeforePersist) && !acknowledges;
                 let running = self.running(server).expect("it is running");
                 if at_once || write <= running.writer.durable {
                     self.send(server, server_of(to), message);

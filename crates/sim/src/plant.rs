@@ -9,6 +9,8 @@ use quorate_coord::State;
 pub enum Plant {
     /// The shell does not wait for the write that a message depends on.
     SendBeforePersist,
+    /// The same, but not for entries, whose loss would end most runs before a vote matters.
+    VoteBeforePersist,
     /// The log writer reports writes as durable before the sync.
     PersistedBeforeSync,
     /// A restarted server forgets its vote.
@@ -62,6 +64,7 @@ impl Plant {
         matches!(
             self,
             Self::SendBeforePersist
+                | Self::VoteBeforePersist
                 | Self::PersistedBeforeSync
                 | Self::ForgetVote
                 | Self::DropSyncedSuffix

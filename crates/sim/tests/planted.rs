@@ -73,7 +73,7 @@ fn a_message_sent_before_its_write_is_durable_is_caught() {
 #[test]
 fn a_vote_sent_before_it_is_durable_is_caught() {
     check(
-        Plant::SendBeforePersist,
+        Plant::VoteBeforePersist,
         "at_most_one_leader_per_term",
         300,
         |setup, random| {

@@ -58,13 +58,32 @@ fn governed(command: &Command) -> Option<(Action, &str)> {
     })
 }
 
+/// The actions that an order counts as, because it takes replicas from their nodes.
+fn evictions(command: &Command, before: &State) -> &'static [Action] {
+    let Command::SteerShards { order } = command else {
+        return &[];
+    };
+    match order {
+        ShardOrder::Drain { .. } | ShardOrder::Move { .. } => &[Action::Drain],
+        ShardOrder::Change { set, spec } => match before
+            .shard_sets()
+            .find(|it| it.0 == set)
+            .map(|it| &it.1.spec)
+        {
+            Some(old) if old.replicas > spec.replicas => &[Action::Drain, Action::ForcedTransfer],
+            Some(old) if old.spread != spec.spread || old.away_max_ms > spec.away_max_ms => {
+                &[Action::Drain]
+            }
+            _ => &[],
+        },
+        _ => &[],
+    }
+}
+
 /// The action whose effect a command may have too. The world `teams` checks when it must count.
 fn side_effect(command: &Command) -> Option<Action> {
     Some(match command {
-        Command::StartOperation { .. }
-        | Command::SteerShards {
-            order: ShardOrder::Drain { .. },
-        } => Action::Drain,
+        Command::StartOperation { .. } => Action::Drain,
         Command::CreateGroups { .. }
         | Command::UpdateGroup { .. }
         | Command::DeleteGroup { .. }
@@ -146,10 +165,7 @@ impl Approvals {
                 self.decided(envelope, *change, decision, reply, roles)
             }
             (Command::Decide { .. }, Err(_)) => None,
-            (command, outcome) => {
-                let has_effects = before.feature_level().0 >= 3;
-                self.ordered(envelope, command, outcome, (roles, has_effects), now)
-            }
+            (_, outcome) => self.ordered(envelope, outcome, roles, before),
         };
         wrong.map_or(Ok(()), |wrong| {
             Err(Violation {
@@ -185,19 +201,29 @@ impl Approvals {
             .map(|(_, it)| *it)
     }
 
-    /// `has_effects`: whether a command's side effects count, as from feature level 3 on.
     fn ordered(
         &mut self,
         envelope: &Envelope,
-        command: &Command,
         outcome: &Outcome,
-        (roles, has_effects): (&Roles, bool),
-        now: ClusterTime,
+        roles: &Roles,
+        before: &State,
     ) -> Option<&'static str> {
+        let (command, now) = (
+            &envelope.command,
+            before.cluster_time().max(envelope.cluster_time),
+        );
+        // Side effects count from feature level 3 on.
+        let has_effects = before.feature_level().0 >= 3;
         let rule_of = |action: Action| self.rules.get(&action).copied();
         let (named, on) = governed(command).map_or((None, ""), |(it, on)| (rule_of(it), on));
         let rules = self
             .weakened_by(command)
+            .chain(
+                evictions(command, before)
+                    .iter()
+                    .copied()
+                    .filter_map(rule_of),
+            )
             .filter(|_| has_effects)
             .chain(named);
         let needed = rules
