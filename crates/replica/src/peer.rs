@@ -109,7 +109,7 @@ pub enum RecordPart {
     Hashes,
     /// The items.
     Items,
-    /// No pieces. The answer comes once the receiver has copied all that it can of so many items.
+    /// No pieces. The answer comes once the receiver has a whole copy of so many items.
     Copied,
 }
 

@@ -26,8 +26,10 @@ pub(crate) struct RecordView {
     pub(crate) names: watch::Sender<BTreeMap<u64, RecordNames>>,
     /// Whether the last check found damage that it could not repair.
     pub(crate) is_damaged: watch::Sender<bool>,
-    /// Whether the keeper is still to find or fetch what this server lacks.
-    is_copying: watch::Sender<bool>,
+    /// When the last check began that found the log whole.
+    whole_at: watch::Sender<Option<tokio::time::Instant>>,
+    /// Has the keeper check the changed files at once.
+    check_due: Arc<Notify>,
     /// How many items each peer has said that it has copied.
     copied_by: watch::Sender<BTreeMap<ReplicaId, u64>>,
     /// A reader that meets damage has the keeper check all files.
@@ -43,7 +45,8 @@ impl RecordView {
             readable,
             names: watch::Sender::default(),
             is_damaged: watch::Sender::default(),
-            is_copying: watch::Sender::new(true),
+            whole_at: watch::Sender::default(),
+            check_due: Arc::default(),
             copied_by: watch::Sender::default(),
             alarm: Arc::default(),
             expired_at_level2: watch::Sender::default(),

@@ -157,7 +157,7 @@ fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
             "--checkpoint",
             &format!("1{checkpoint}"),
         ])
-        .fails(4, "never had");
+        .fails(4, "can prove checkpoints");
     restored.run(&["audit", "verify"]).ok();
 }
 
@@ -214,13 +214,15 @@ fn a_key_that_changed_while_it_was_not_recorded_has_a_gap() {
     for words in [
         "audit record-keys c/",
         "kv put c/1 a",
+        "audit record-keys c/",
         "audit key c/1 --at 0s",
         "audit record-keys c/ --off",
         "kv put c/1 b",
+        "audit record-keys c/ --off",
         "audit record-keys c/",
     ] {
         run(words).ok();
     }
-    assert!(run("audit key c/1").err.contains("not recorded just after"));
+    assert!(run("audit key c/1").err.contains("unrecorded just after"));
     run("audit key c/1 --at 0s").fails(3, "does not cover");
 }

@@ -363,10 +363,13 @@ impl State {
                 self.may_approve(caller, &waiting)?;
                 waiting.approved_by.insert(caller.clone());
                 // Roles may have changed since the others approved.
-                let approvals = waiting.approved_by.iter();
-                let approvals = approvals.filter(|user| self.may_approve(user, &waiting).is_ok());
-                let missing = waiting.missing(approvals.count());
+                let mut valid = waiting.approved_by.clone();
+                valid.retain(|user| self.may_approve(user, &waiting).is_ok());
+                let missing = waiting.missing(valid.len());
                 if missing == 0 {
+                    if self.has_planners() {
+                        waiting.approved_by = valid;
+                    }
                     return self.make(cx, term, envelope, number, waiting, decision);
                 }
                 let store = Arc::make_mut(&mut self.access.approvals);

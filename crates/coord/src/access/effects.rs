@@ -22,7 +22,7 @@ fn is_abrupt(spec: &GroupSpec) -> bool {
 }
 
 /// Whether a tenure could be revoked sooner under the new spec, or a stale node be elected.
-fn protects_less(old: &GroupSpec, new: &GroupSpec) -> bool {
+fn protects_less(old: &GroupSpec, new: &GroupSpec, polls: bool) -> bool {
     let revoked_after = |it: &GroupSpec| match it.handover_overdue {
         OverduePolicy::Revoke => it.handover_deadline_ms,
         OverduePolicy::Abort => u64::MAX,
@@ -31,11 +31,10 @@ fn protects_less(old: &GroupSpec, new: &GroupSpec) -> bool {
         (DeposeQuorum::Reports { min: old }, DeposeQuorum::Reports { min: new }) => new < old,
         (old, new) => new != old && new != DeposeQuorum::Off,
     };
-    let was_freshest = old.policy != quorate_types::ElectionPolicy::Priority;
     revoked_after(new) < revoked_after(old)
         || deposes_sooner
         || new.depose_quorum != DeposeQuorum::Off && new.depose_window_ms > old.depose_window_ms
-        || was_freshest && new.policy != old.policy
+        || polls && (new.policy != old.policy || new.prepare_deadline_ms < old.prepare_deadline_ms)
 }
 
 fn drains(plan: &OperationPlan) -> bool {
@@ -160,15 +159,19 @@ impl State {
 
     /// Whether a command ends a tenure without a handover, or prepares that.
     fn may_cut_tenure(&self, command: &Command) -> bool {
-        // Created anew, a group with the freshest policy could elect a stale node.
+        // A replica set polls under any policy.
+        let polls = |name: &GroupName, spec: &GroupSpec| {
+            spec.policy != quorate_types::ElectionPolicy::Priority
+                || self.membership(name).is_some()
+        };
+        // Created anew, a group that polls could elect a stale node.
         let is_protected = |name: &GroupName| {
-            self.group(name).is_some_and(|it| {
-                it.holder().is_some() || it.spec.policy != quorate_types::ElectionPolicy::Priority
-            })
+            self.group(name)
+                .is_some_and(|it| it.holder().is_some() || polls(name, &it.spec))
         };
         let weakens = |name, new| {
             self.group(name)
-                .is_some_and(|it| protects_less(&it.spec, new))
+                .is_some_and(|it| protects_less(&it.spec, new, polls(name, &it.spec)))
         };
         let shards_of = |set: GroupName| {
             self.shards()

@@ -20,9 +20,10 @@ const DETAIL_BYTES_MAX: usize = 256 * 1024;
 /// Commands come before the lists of their places, which are dropped first if a plan is too large.
 fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> Vec<Field> {
     let (mut fields, mut places) = (Vec::new(), Vec::new());
+    let mut first = 0;
     for (number, stage) in (1..).zip(&plan.stages) {
         let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (place, step) in (1_u32..).zip(&stage.steps) {
+        for (place, step) in (first..).zip(&stage.steps) {
             let words: Vec<_> = std::iter::once(&step.run).chain(&step.arguments).collect();
             let after = (step.after != StepCondition::Nothing)
                 .then(|| Field::new("after", &step.after).new);
@@ -31,6 +32,7 @@ fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> Vec<Field> {
                 .or_default()
                 .push((place, &step.on));
         }
+        first += stage.steps.len();
         if stage.is_final {
             fields.push(Field::new(format!("stage {number} is final"), &true));
         }

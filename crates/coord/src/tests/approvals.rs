@@ -402,6 +402,7 @@ fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss()
 #[test]
 fn a_waiting_change_does_not_outlive_its_group() {
     let mut world = governed();
+    world.raise(3);
     let create = || Command::CreateGroups {
         groups: vec![(group("jobs/9"), GroupSpec::default())],
     };

@@ -82,7 +82,7 @@ impl Keeper {
                 tracing::error!(%error, "cannot write the audit log's folder `record`");
                 false
             });
-            view.is_copying.send_replace(!is_whole && !has_tried_all);
+            view.whole_at.send_replace(is_whole.then_some(since));
             metrics.audit_damaged.set(f64::from(!is_whole));
             if view.is_damaged.send_replace(!is_whole) && is_whole {
                 tracing::info!("the audit log is whole again");
@@ -91,7 +91,10 @@ impl Keeper {
             sleep(since.elapsed().clamp(PAUSE_MIN, CHECK_INTERVAL)).await;
             let pause =
                 CHECK_INTERVAL.max(since.elapsed() * 4 * u32::from(!is_whole && has_tried_all));
-            let is_alarmed = timeout(pause, view.alarm.notified()).await.is_ok();
+            let is_alarmed = tokio::select! {
+                alarmed = timeout(pause, view.alarm.notified()) => alarmed.is_ok(),
+                () = view.check_due.notified() => false,
+            };
             if is_alarmed || scrubbed.elapsed() >= SCRUB_INTERVAL {
                 (self.checked, scrubbed) = (BTreeMap::new(), Instant::now());
             }
@@ -127,10 +130,6 @@ impl Keeper {
             it.prove_continuation(it.tree.size()).is_some()
         })
         .await;
-        self.exchange
-            .view
-            .is_copying
-            .send_modify(|it| *it |= !has_root);
         // The hashes of deleted items are checked only here.
         let needs_hashes = self.checked.is_empty() || !has_root;
         if (needs_hashes || !self.find_damage(&reader, expired).await?.is_empty())

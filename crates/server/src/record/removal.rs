@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use quorate_consensus::MemberChange;
 use quorate_replica::{PeerMessage, RecordPart};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::{RecordView, blocking};
+use super::RecordView;
 use crate::api::ApiState;
 use crate::publish::Publisher;
 
@@ -15,22 +15,19 @@ const COPY_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 impl RecordView {
-    /// Waits until this server has `size` items, apart from those that all its peers lack too.
+    /// Waits until a new check has found this server's log whole, with at least `size` items.
     pub(super) async fn copied(&self, publisher: &Publisher, size: u64) {
-        loop {
-            let reader = self.reader(&publisher.version().state).await;
-            if let Some(reader) = reader.filter(|it| it.tree.size() >= size) {
-                // The keeper may not have noticed yet that a snapshot has skipped items.
-                let has_root = blocking(&reader, |it| {
-                    it.prove_continuation(it.tree.size()).is_some()
-                })
-                .await;
-                if !*self.is_copying.borrow() && (has_root || *self.is_damaged.borrow()) {
-                    return;
-                }
-            }
+        while publisher.version().state.record_tree().size() < size {
             sleep(CHECK_INTERVAL).await;
         }
+        let asked_at = Some(Instant::now());
+        self.check_due.notify_one();
+        drop(
+            self.whole_at
+                .subscribe()
+                .wait_for(|it| *it >= asked_at)
+                .await,
+        );
     }
 }
 
@@ -49,6 +46,9 @@ impl ApiState {
         if size == 0 || !state.has_planners() || staying.is_empty() {
             return Ok(());
         }
+        self.record
+            .copied_by
+            .send_modify(std::collections::BTreeMap::clear);
         let mut answers = self.record.copied_by.subscribe();
         for peer in &staying {
             self.peers.send(
@@ -72,7 +72,7 @@ impl ApiState {
         match self.peers.path(leaving) {
             Some(path) if !path.answers().await => Ok(()),
             _ => Err(
-                "no remaining server has confirmed its copy of the audit log; try again when one runs and has copied it",
+                "no remaining server has confirmed a whole copy of the audit log; try again when one has it, or see docs/guides/audit.md#damage",
             ),
         }
     }

@@ -22,41 +22,53 @@ pub(super) async fn note_gaps(
     let covers = |prefix: &String| key.starts_with(prefix.as_bytes());
     let mut changes = Vec::new();
     let keep = |line: Line| {
-        if let Some(Message::RecordKeys { prefix, is_on }) = &line.facts.change
-            && covers(prefix)
-        {
-            changes.push((prefix.clone(), *is_on, line));
+        match &line.facts.change {
+            Some(Message::RecordKeys { prefix, .. }) if covers(prefix) => changes.push(line),
+            Some(Message::Record { is_on: false }) => changes.push(line),
+            _ => {}
         }
         Ok(())
     };
-    // These items have no subject.
+    // Changes of prefixes have no subject.
     read_lines(client, range, None, keep).await?;
-    // Backwards, since the first ones may have expired.
-    let mut recorded: BTreeSet<_> = current.iter().filter(|it| covers(it)).cloned().collect();
-    let mut at_end = None;
-    for (prefix, is_on, line) in changes.into_iter().rev() {
-        let is_recorded = !recorded.is_empty();
-        if is_on {
-            recorded.remove(&prefix);
-        } else {
-            recorded.insert(prefix);
+    // Prefixes may have changed before the first item, or while the log was off. Only one that
+    // nothing has touched since is known from `current`.
+    let unchanged_after = |later: &[Line]| -> BTreeSet<&String> {
+        let spares = |line: &Line, of: &String| matches!(&line.facts.change, Some(Message::RecordKeys { prefix, .. }) if prefix != of);
+        current
+            .iter()
+            .filter(|it| covers(it) && later.iter().all(|line| spares(line, it)))
+            .collect()
+    };
+    let (mut recorded, mut since) = (unchanged_after(&changes), 0);
+    for (next, line) in (1..)
+        .zip(&changes)
+        .filter(|(_, it)| it.at_ms <= *times.end())
+    {
+        let had_gap = recorded.is_empty();
+        match &line.facts.change {
+            Some(Message::RecordKeys {
+                prefix,
+                is_on: true,
+            }) => recorded.extend([prefix]),
+            Some(Message::RecordKeys { prefix, .. }) => recorded.retain(|it| *it != prefix),
+            _ => recorded = unchanged_after(&changes[next..]),
         }
-        if is_recorded == recorded.is_empty() && line.at_ms <= *times.end() {
-            at_end.get_or_insert((line.number, is_recorded));
+        if had_gap != recorded.is_empty() {
+            since = line.number;
             if line.at_ms >= *times.start() {
-                let side = if is_recorded { "before" } else { "after" };
+                let side = if had_gap { "before" } else { "after" };
                 output::note(format!(
-                    "note: the key was not recorded just {side}: {}",
+                    "note: the key may be unrecorded just {side}: {}",
                     line.text()
                 ));
             }
         }
     }
-    let at_end = at_end.unwrap_or((0, !recorded.is_empty()));
-    if !at_end.1 {
+    if recorded.is_empty() {
         output::note(
-            "note: no prefix of `quorate audit record-keys` covers the key at the end of that time",
+            "note: no prefix of `quorate audit record-keys` is known to cover the key at the end of that time",
         );
     }
-    Ok(at_end)
+    Ok((since, !recorded.is_empty()))
 }

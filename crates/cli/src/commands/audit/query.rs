@@ -162,6 +162,13 @@ pub(super) async fn show(
     about: Option<Subject>,
     when: &When,
 ) -> anyhow::Result<u8> {
+    if when
+        .since
+        .zip(when.until)
+        .is_some_and(|(since, until)| since > until)
+    {
+        return Err(Failure::usage("--since is later than --until").into());
+    }
     let client = context.client()?;
     let log = summary(&client).await?;
     if when.from_item > log.size {
@@ -192,7 +199,10 @@ pub(super) async fn show(
         let (from, is_recorded) =
             super::prefixes::note_gaps(&client, kept, key, &log.key_prefixes, &times).await?;
         if when.at.is_some() {
-            anyhow::ensure!(is_recorded, leaders::unknown("that key was not recorded"));
+            anyhow::ensure!(
+                is_recorded,
+                leaders::unknown("that key may not have been recorded")
+            );
             range.start = range.start.max(from);
         }
     }

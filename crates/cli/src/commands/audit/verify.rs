@@ -179,6 +179,7 @@ impl VerifyArgs {
                 tree.size() == *size && format!("{:?}", tree.root()) == *root
             })
         };
+        let from = tree.size();
         let mut has_passed = is_asked(&tree);
         for item in items {
             let (number, hash) = item?;
@@ -190,6 +191,19 @@ impl VerifyArgs {
             }
             tree.add(hash);
             has_passed |= is_asked(&tree);
+        }
+        if let Some((size, _)) = self
+            .checkpoint
+            .as_ref()
+            .filter(|it| !(from..=tree.size()).contains(&it.0))
+        {
+            return Err(Failure::new(
+                Code::Conflict,
+                format!(
+                    "this file can prove checkpoints of {from} to {} items, not of {size}",
+                    tree.size()
+                ),
+            ));
         }
         let message = format!(
             "this log of {} items never had that checkpoint",

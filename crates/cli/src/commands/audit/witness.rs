@@ -24,6 +24,9 @@ pub(super) async fn continuation(
     earlier: Option<&Checkpoint>,
 ) -> anyhow::Result<(String, bool)> {
     let log = summary(client).await?;
+    if !log.is_on {
+        output::note("note: the audit log is off, so nothing is being recorded");
+    }
     let Some(earlier) = earlier else {
         return Ok((log.checkpoint, true));
     };
