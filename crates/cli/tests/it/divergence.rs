@@ -271,7 +271,7 @@ fn no_key_expires_before_the_time_with_which_the_tail_ends() {
     commands(&set, new, "mset best:a 50 best:b 50 stock:a 3 n:kept 1");
     set.spawn_agent(old);
     wait_state(&set, "1", "saved");
-    assert!(divergence(&set, &["merge", "1"]).ok().contains("3 merged"));
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("4 merged"));
     assert_eq!(
         commands(&set, new, "ttl best:a; ttl stock:a; ttl n:kept"),
         "-1 -1 -1"
