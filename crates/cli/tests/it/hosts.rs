@@ -309,10 +309,19 @@ async fn a_node_that_is_late_for_its_orders_keeps_its_session_and_refuses_them()
         .await
         .unwrap();
     let mut serving = Box::pin(session.serve_orders(async |_, _| StepOutcome::Done.into()));
-    assert!(futures_util::FutureExt::now_or_never(&mut serving).is_none());
     cluster
         .run(&["op", "run", "rolling", "--tries", "1", "work"])
         .ok();
+    // Asked any sooner, the servers could answer without the order.
+    eventually("the step is ordered", || {
+        cluster
+            .run(&["op", "show", "1"])
+            .ok()
+            .lines()
+            .any(|it| it.contains("n1") && it.contains("running"))
+            .then_some(())
+    });
+    assert!(futures_util::FutureExt::now_or_never(&mut serving).is_none());
     // The silence itself is what is tested.
     tokio::time::sleep(2 * ttl).await;
     let mut watch = cluster.quorate(&["op", "watch", "1"]);
