@@ -386,7 +386,15 @@ fn a_key_ends_with_the_later_expiry_time() {
         commands(&set, new, "get best:b; ttl best:b; ttl user:a; ttl user:b"),
         "5 -1 -1 -1"
     );
-    for ttl in commands(&set, new, "ttl best:a; ttl tags").split(' ') {
-        assert!(ttl.parse::<i64>().unwrap() > 4_000, "{ttl}");
-    }
+    let ttl = |key| {
+        commands(&set, new, &format!("ttl {key}"))
+            .parse::<i64>()
+            .unwrap()
+    };
+    assert!(ttl("best:a") > 4_000 && (1..=900).contains(&ttl("tags")));
+    assert!(
+        divergence(&set, &["show", "1"])
+            .ok()
+            .contains("sets one again")
+    );
 }

@@ -55,7 +55,11 @@ impl Stored {
             ) if copy.origin.as_ref() != Some(id) => false,
             // Nothing can be compared, as after a restart from an append-only file. A copy that
             // has led or followed only earlier tenures may have writes that this one lacks.
-            (None, _) => last > FencingToken::ZERO && last < token,
+            (None, _) => {
+                // After a cold start that would be every replica, and none might have room to save.
+                let is_continued = theirs.iter().any(|it| it.token == last);
+                last > FencingToken::ZERO && last < token && (self.led == last || is_continued)
+            }
         };
         let end = own.unwrap_or(DataPosition {
             token: last,

@@ -62,23 +62,10 @@ fn is_any(word: &Blob, names: &[&str]) -> bool {
 }
 
 /// The command that merges a change. It sets no expiry time before the one with which the tail
-/// ends, because the write that extends or removes it may be held or superseded. Where times
-/// are only extended, a later one could not undo a `PERSIST`, so that becomes the final time.
-pub(super) fn merging(change: &Change, only_extends: bool) -> Cow<'_, [Blob]> {
+/// ends, because the write that extends or removes it may be held or superseded.
+pub(super) fn merging(change: &Change) -> Cow<'_, [Blob]> {
     let command = change.command.as_slice();
     let without_time = match command {
-        [name, key]
-            if only_extends
-                && name.0 == b"PERSIST"
-                && let Some(at_ms) = change.expires_at_ms =>
-        {
-            return vec![
-                "PEXPIREAT".into(),
-                key.clone(),
-                Blob(at_ms.to_string().into()),
-            ]
-            .into();
-        }
         [name, key, _] if name.0 == b"PEXPIREAT" => vec!["PERSIST".into(), key.clone()],
         [name, _, _, _, _] if name.0 == b"SET" => command[..3].to_vec(),
         _ => return command.into(),

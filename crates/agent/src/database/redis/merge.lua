@@ -61,6 +61,12 @@ local function propose(edit, numbers)
     return 'the leader no longer has the key: it has expired there, or was deleted'
   end
   numbers['+' .. edit.id] = true
+  -- Times are only extended, and the later write may be held: either choice could be wrong.
+  local name = ARGV[edit.first]
+  local removes_time = name == 'PERSIST' or name == 'SET' and edit.last == edit.first + 2
+  if removes_time and edit.expires ~= '' and call('PTTL', edit.key) >= 0 then
+    return 'it removes an expiry time, and the tail sets one again later'
+  end
   if edit.action == 'extend' then edit.loses = call('PTTL', edit.key) == -1 end
   local after = edit.operand
   if not after then return nil end
@@ -69,7 +75,8 @@ local function propose(edit, numbers)
   if before and edit.action == 'add' then
     after = before + after
   elseif before and edit.action == 'max' and before >= after then
-    local leaders = ARGV[edit.first] == 'SET' and call('PEXPIRETIME', edit.key) or -1
+    local sets_time = name == 'SET' and edit.last ~= edit.first + 3 -- not KEEPTTL
+    local leaders = sets_time and call('PEXPIRETIME', edit.key) or -1
     edit.renews = leaders >= 0 and leaders < (tonumber(edit.expires) or math.huge)
     edit.keeps_value, edit.is_outbid = true, before > after
     after, edit.loses = before, edit.is_outbid and not edit.renews

@@ -129,10 +129,7 @@ impl Service for RedisService {
 }
 
 fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit, previewed: &KeyFilter) {
-    let (change, command) = (
-        &edit.change,
-        merging(&edit.change, edit.merge != Strategy::Unchanged),
-    );
+    let (change, command) = (&edit.change, merging(&edit.change));
     let action = match (edit.merge, change.effect) {
         // The leader's own writes to the key must not expire sooner.
         (merge, Effect::Expire) if merge != Strategy::Unchanged && command[0].0 == b"PEXPIREAT" => {
