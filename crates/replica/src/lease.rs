@@ -389,6 +389,9 @@ impl Leases {
                 due.expired.push(*session);
             } else if due.silent.len() < SILENT_MAX {
                 let left = lease.ttl.saturating_sub(now.since(lease.heard));
+                // Only the rest is stretched, and a late mark leaves less of it.
+                let late = lease.silence_max.saturating_sub(lease.ttl / 2);
+                let left = left + self.drift.stretch(late).saturating_sub(late);
                 due.silent.push((*session, whole_ms(left)));
             }
         }
