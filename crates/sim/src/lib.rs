@@ -21,6 +21,7 @@ pub mod fleet;
 pub mod floods;
 mod forger;
 pub mod key_watch;
+mod lapses;
 mod large;
 mod machine;
 pub mod model;

@@ -16,6 +16,7 @@ use quorate_types::{
 
 use super::best_contender_leads::surely_electable;
 use super::{Verdict, Violation};
+use crate::lapses::Lapses;
 use crate::step_history::StepHistory;
 
 /// Counts of what was checked.
@@ -25,6 +26,7 @@ pub struct Effects {
     pub checked: u64,
     /// Refusals with a true reason.
     pub refused: u64,
+    lapses: Lapses,
 }
 
 /// An entry, with the states before and after it.
@@ -63,7 +65,10 @@ impl Effects {
             }
             Err(rejection) => {
                 self.refused += 1;
-                let is_so = step.has_reason(&envelope.command, request, rejection);
+                let has_lapsed =
+                    self.lapses
+                        .on_refusal(&envelope.command, rejection, [before, after]);
+                let is_so = has_lapsed || step.has_reason(&envelope.command, request, rejection);
                 (!is_so).then_some("the reason is false")
             }
         };
