@@ -67,8 +67,8 @@ impl Merger {
     /// Notes what a write undoes, such as an expired key's deletion. Merging the earlier writes
     /// without it would bring that data back for good.
     ///
-    /// Under `unchanged`, an earlier write may delete what this one rebuilds. So there it also counts
-    /// if this one is held for its size, or for another of its keys.
+    /// Under `unchanged`, an earlier write may delete what this one rebuilds. So there it also
+    /// counts if this one is held for its size, or for another of its keys.
     pub fn survey(&mut self, write: &Write, now_ms: u64) {
         if write.is_merge || write.position.is_in(&self.history) {
             return;

@@ -349,7 +349,7 @@ async fn a_session_is_resumed_past_any_number_of_silent_servers() {
     };
     let (session, _events) = client.open_session(options).await.unwrap();
     cluster.kill_server((leader + 1) % 3);
-    // Nothing is to happen, for longer than it takes to wait for each silent server.
+    // A client that tried the silent servers one by one would have lost its session by then.
     tokio::time::sleep(2 * ttl).await;
     assert!(!session.is_over());
 }

@@ -333,7 +333,7 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
 
     fed(&mut by("ada", "access set-password db"), "other").ok();
     until("op agents", &|it| !it.contains("n0.db"));
-    // Nothing is to happen, for longer than the primary's lease.
+    // Outlast the primary's lease: if its agent had exited, the next write would fail.
     std::thread::sleep(std::time::Duration::from_secs(4));
     set.write(0, "second");
 }

@@ -39,8 +39,8 @@ impl Client {
         .await
     }
 
-    /// Adds a named node to a set with one shard, or removes it, so that the set has `replicas`. Its
-    /// other spare hosts are drained in the same change.
+    /// Adds a named node to a set with one shard, or removes it, so that the set has `replicas`.
+    /// Its other spare hosts are drained in the same change.
     ///
     /// # Errors
     /// `Invalid`: the set would have another number of replicas, or too few to confirm a write.

@@ -30,12 +30,12 @@ pub(super) struct Stream {
 /// A server, and its answer.
 pub(super) type Connected = (usize, Result<(Stream, Opened), ApiError>);
 
-/// Which servers are asked beside the first. Asking one after the other would spend the TTL on
-/// those that have vanished.
+/// When to send the same request to the other servers too. Trying them one by one would spend
+/// the session's TTL on timeouts at unreachable servers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hedge {
     None,
-    /// One more after each such time, until the first answers.
+    /// One more server after each interval, until one accepts or the first refuses.
     After(Duration),
     /// All at once. Each waits for a leader, so the session is heard as soon as there is one.
     All,

@@ -223,8 +223,8 @@ impl ApiState {
         Ok(Some(hashes.iter().flat_map(|hash| hash.0).collect()))
     }
 
-    /// Records who asks to move the servers' leader. The move goes on without that, since it is the
-    /// way out from a leader that cannot commit.
+    /// Adds a `transfer-leader` request to the audit log. A failure does not block the transfer,
+    /// because operators use it to replace a leader that cannot commit.
     pub(crate) async fn record_transfer(
         &self,
         user: Principal,

@@ -23,7 +23,8 @@ const CHUNK_GROUPS: usize = 256;
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How often a watcher without changes is told its progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
-/// The API promises progress every ten seconds, so that clients can tell an idle server from a dead one.
+/// The API promises progress every ten seconds, so that clients can tell an idle server from a dead
+/// one.
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 
 type Sender = mpsc::Sender<Result<WatchItem, ApiError>>;

@@ -49,7 +49,8 @@ pub struct Events {
     pub expiries: VecDeque<Expiry>,
     /// The last times that this server was replaced as the leader, although its process lived.
     pub lost_elections: VecDeque<LostElection>,
-    /// The last keep-alives of nodes that came after three quarters of the TTL; one for each incident.
+    /// The last keep-alives of nodes that came after three quarters of the TTL; one for each
+    /// incident.
     pub late_keep_alives: VecDeque<LateKeepAlive>,
     pub(super) dates: super::dates::Dates,
     /// Sessions that ended with an open stream, before their expiry was noted.

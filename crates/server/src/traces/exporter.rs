@@ -43,7 +43,8 @@ fn variable(name: &str) -> Option<String> {
         .map(|it| it.to_ascii_lowercase())
 }
 
-/// The SDK takes these silently, and then samples all calls, spins, or drops all spans.
+/// Rejects values that OpenTelemetry's SDK accepts silently. With them it would sample every call,
+/// loop without a pause, or drop every span.
 fn check_variables() -> Result<(), String> {
     let samplers = ["always_on", "always_off", "traceidratio"];
     if let Ok(name) = std::env::var("OTEL_TRACES_SAMPLER")

@@ -95,8 +95,8 @@ impl Ask {
         status.commit < self.api.history.old_log_end().min(status.last)
     }
 
-    /// A warning's code and text, if a server does not help to commit. It may still answer
-    /// heartbeats, and confirm reads.
+    /// A warning's code and text, if a server's disk is stalled or its log lags. Such a server
+    /// still answers heartbeats, but does not count towards the commit quorum.
     fn why_no_commits(&self, status: &Status, id: ReplicaId) -> Option<(&str, &str)> {
         let is_stalled = match self.api.peers.path(id) {
             Some(path) => path.trouble.is_disk_stalled(),
