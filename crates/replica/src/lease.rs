@@ -96,11 +96,6 @@ impl Lease {
     }
 }
 
-/// The time left, as a mark has it. Rounded up: less could let the next leader be early.
-fn whole_ms(left: Duration) -> u64 {
-    u64::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
-}
-
 /// Sessions that need an entry now.
 #[derive(Debug, Default)]
 pub(crate) struct Due {
@@ -344,11 +339,15 @@ impl Leases {
         });
         marked
             .take(SILENT_MAX)
-            .map(|(session, until)| {
-                // Replicas stretch it again when they apply the mark.
-                (session, whole_ms(self.drift.unstretch(until.since(now))))
-            })
+            .map(|(session, until)| (session, self.mark_ms(until, now)))
             .collect()
+    }
+
+    /// The time left, as a mark has it: replicas stretch it again when they apply the mark. Rounded
+    /// up, since less could let the next leader be early.
+    fn mark_ms(&self, until: Time, now: Time) -> u64 {
+        let left = self.drift.unstretch(until.since(now));
+        u64::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
     }
 
     /// The removal at `index` was applied. Unless marked again, the session may be answered.
@@ -388,11 +387,8 @@ impl Leases {
             if lease.deadline(self.drift) <= now {
                 due.expired.push(*session);
             } else if due.silent.len() < SILENT_MAX {
-                let left = lease.ttl.saturating_sub(now.since(lease.heard));
-                // Only the rest is stretched, and a late mark leaves less of it.
-                let late = lease.silence_max.saturating_sub(lease.ttl / 2);
-                let left = left + self.drift.stretch(late).saturating_sub(late);
-                due.silent.push((*session, whole_ms(left)));
+                let until = lease.heard + self.drift.stretch(lease.ttl);
+                due.silent.push((*session, self.mark_ms(until, now)));
             }
         }
         due

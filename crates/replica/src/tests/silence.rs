@@ -39,7 +39,8 @@ fn a_session_silent_for_half_its_ttl_is_marked_and_a_keep_alive_takes_the_mark_a
     cluster.run(ms(480));
     assert_eq!(cluster.silent_ms(session), None);
     cluster.run(ms(20));
-    assert_eq!(cluster.silent_ms(session), Some(500));
+    // Stretched by 1 %, that is the 510 ms that are left of the stretched TTL.
+    assert_eq!(cluster.silent_ms(session), Some(505));
     let follower = cluster.follower();
     assert!(matches!(
         cluster.keep_alive(follower, session, 1),
