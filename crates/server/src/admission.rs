@@ -3,6 +3,7 @@
 //! Requests wait instead of being refused at once, since a refused client sends again, which costs
 //! more than the wait.
 
+pub(crate) mod backlog;
 mod fullness;
 mod intake;
 mod lag;
@@ -27,6 +28,7 @@ use quorate_replica::admission::{
 use quorate_types::Principal;
 use tokio::sync::oneshot;
 
+use self::backlog::BACKLOG;
 pub(crate) use self::intake::Intake;
 use self::memory::{Memory, Pressure};
 use crate::clock;
@@ -36,6 +38,8 @@ use crate::metrics::Metrics;
 const WAITING_BYTES_MAX: u64 = 256 << 20;
 /// A server that stays behind must not stop bulk writes.
 const LAG_PAUSE_MAX: Duration = Duration::from_millis(250);
+const CATCH_UP_PAUSE_MIN: Duration = Duration::from_millis(100);
+const CATCH_UP_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// An answer of this size is bulk. It stays in memory until its client has read it.
 pub(crate) const BULK_ANSWER_BYTES: usize = 1 << 20;
 /// An answer of this size waits for admission, and is encoded on another thread. For smaller ones
@@ -259,9 +263,26 @@ impl Admission {
     }
 
     /// Waits until a read of many keys or groups may run. Keep the seat until its answer is
-    /// encoded.
+    /// encoded. A read with a deadline also waits for the earlier answers on its connection.
     pub(crate) async fn admit_read(&self, user: &Principal) -> Result<Seat, Refusal> {
-        self.admit(Class::RangeReads, user, Cost::READ).await
+        let (origin, began) = (ORIGIN.try_get().unwrap_or_default(), Instant::now());
+        let admit = || self.admit(Class::RangeReads, user, Cost::READ);
+        let Some((timeout, backlog)) = origin.timeout.zip(BACKLOG.try_get().ok()) else {
+            return admit().await;
+        };
+        let in_turn = async {
+            let mut seat = admit().await?;
+            while backlog.is_full() {
+                drop(seat);
+                backlog.has_shrunk().await;
+                seat = admit().await?;
+                let strain = &self.shares[Class::RangeReads as usize].strain;
+                lock(strain).note(clock::now(), Some(began.elapsed()));
+            }
+            Ok(seat)
+        };
+        let admitted = tokio::time::timeout(timeout / 2, in_turn).await;
+        admitted.unwrap_or_else(|_| Err(self.refuse(Class::RangeReads)))
     }
 
     /// Waits until a password may be hashed.
@@ -330,16 +351,24 @@ impl Admission {
         self.check_answer(COUNTED_BYTES).is_ok() && self.memory.pressure() < Pressure::Critical
     }
 
-    /// Waits until a watch may read old changes. It cannot be refused, so it lines up again, behind
-    /// those that can still finish in time.
+    /// Whether this caller's connection has streams that wait for a turn to catch up.
+    fn waits_to_catch_up(&self, user: &Principal, address: Option<SocketAddr>) -> bool {
+        let queue = self.shares[Class::CatchUps as usize].lock();
+        queue.has_waiters(user, address)
+    }
+
+    /// Waits until a watch may read old changes. It cannot be refused, so it lines up again after a
+    /// pause. The pause grows, which gives most turns to those that can still finish in time.
     pub(crate) async fn admit_catch_up(&self, user: &Principal) -> Seat {
+        let mut pause = CATCH_UP_PAUSE_MIN;
         loop {
             if self.may_catch_up()
                 && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
             {
                 return seat;
             }
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            tokio::time::sleep(pause).await;
+            pause = CATCH_UP_PAUSE_MAX.min(pause * 2);
         }
     }
 
@@ -480,6 +509,27 @@ mod tests {
         lock(strain).note(clock::now() + Duration::from_secs(1), None);
         let why = admission.overload().unwrap();
         assert_eq!(why, "range reads wait or are refused; 1 of \"batch\"");
+    }
+
+    #[tokio::test]
+    async fn a_read_waits_for_its_own_connection_only_and_no_longer_than_half_its_deadline() {
+        let (admission, user) = start();
+        let read = |backlog: &Arc<backlog::Backlog>, timeout_ms: Option<u64>| {
+            let origin = Origin {
+                timeout: timeout_ms.map(Duration::from_millis),
+                ..Origin::default()
+            };
+            let read = BACKLOG.scope(Arc::clone(backlog), admission.admit_read(&user));
+            Box::pin(ORIGIN.scope(origin, read))
+        };
+        let (slow, other) = (Arc::<backlog::Backlog>::default(), Arc::default());
+        let unsent = slow.add(20 << 20);
+        let mut patient = read(&slow, Some(600_000));
+        assert!((&mut patient).now_or_never().is_none());
+        assert!(read(&other, Some(600_000)).await.is_ok() && read(&slow, None).await.is_ok());
+        assert!(read(&slow, Some(2)).await.is_err());
+        drop(unsent);
+        assert!(patient.await.is_ok());
     }
 
     #[test]

@@ -129,6 +129,12 @@ impl<T> FairQueue<T> {
         is_free
     }
 
+    /// Whether requests of this user's connection wait.
+    #[must_use]
+    pub fn has_waiters(&self, user: &Principal, address: Option<SocketAddr>) -> bool {
+        (self.users.get(user)).is_some_and(|it| it.backlogs.contains_key(&address))
+    }
+
     /// Frees what an admitted request took.
     pub fn give_back(&mut self, cost: Cost) {
         self.used -= cost.units;

@@ -72,7 +72,10 @@ impl Turn {
 
     /// Whether the stream may scan a piece. If not, it is in line.
     pub(crate) fn may_scan(&mut self) -> bool {
-        if !std::mem::replace(&mut self.is_behind, true) {
+        // In a flood, the first pieces alone would take much of the time.
+        if !std::mem::replace(&mut self.is_behind, true)
+            && !(self.admission).waits_to_catch_up(&self.user, self.origin.address)
+        {
             return true;
         }
         if let Some((_, progress)) = self.asked.as_ref().filter(|(task, _)| !task.is_finished()) {

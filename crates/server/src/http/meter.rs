@@ -20,6 +20,7 @@ use tokio::time::Sleep;
 use super::kind::Kind;
 use super::pacer::{Lane, Paced, Pacer, Running};
 use super::request_size::RequestSize;
+use crate::admission::backlog::{BACKLOG, Backlog, Queued};
 use crate::admission::{Admission, COUNTED_BYTES, Counted, Intake};
 use crate::{access, etcd};
 
@@ -47,6 +48,7 @@ pub(crate) struct Meter {
     request_bytes: Arc<AtomicUsize>,
     waiter_bytes: Arc<AtomicUsize>,
     keep_alive_bytes: Arc<AtomicUsize>,
+    backlog: Arc<Backlog>,
 }
 
 impl Meter {
@@ -58,6 +60,7 @@ impl Meter {
             request_bytes: Arc::default(),
             waiter_bytes: Arc::default(),
             keep_alive_bytes: Arc::default(),
+            backlog: Arc::default(),
         })
     }
 
@@ -108,6 +111,7 @@ impl Meter {
         };
         let paced = Paced::new(Arc::clone(&self.lane));
         let handled = INTAKE.scope(Arc::clone(&intake), handler(request));
+        let handled = BACKLOG.scope(Arc::clone(&self.backlog), handled);
         let (mut head, body) = paced.run(handled).await.into_parts();
         // They may hold a seat, which must not wait for the client.
         head.extensions.clear();
@@ -262,6 +266,7 @@ struct Download {
 struct Piece {
     bytes: Bytes,
     _unsent: Counted,
+    _queued: Option<Queued>,
 }
 
 impl AsRef<[u8]> for Piece {
@@ -311,8 +316,13 @@ impl HttpBody for Download {
         }
         Poll::Ready(Some(match this.meter.check_answer(this.kind, size) {
             Ok(()) => {
-                let _unsent = this.meter.admission.unsent(size);
-                Ok(frame.map_data(|bytes| Bytes::from_owner(Piece { bytes, _unsent })))
+                let piece = |bytes| Piece {
+                    bytes,
+                    _unsent: this.meter.admission.unsent(size),
+                    // A client may leave a stream unread for good.
+                    _queued: (this.kind != Kind::Stream).then(|| this.meter.backlog.add(size)),
+                };
+                Ok(frame.map_data(|bytes| Bytes::from_owner(piece(bytes))))
             }
             Err(refusal) => this.refuse(refusal),
         }))
