@@ -49,8 +49,11 @@ impl Primary {
         let known = published
             .primary()
             .zip(published.view.final_history.clone());
-        let (address, (history, acks)) =
-            known.ok_or_else(|| io::Error::other("no primary has enough replicas in sync"))?;
+        let (address, (history, acks)) = known.ok_or_else(|| {
+            io::Error::other(
+                "no primary has enough replicas in sync, or this node is not in the set",
+            )
+        })?;
         Ok(Self {
             address: address.into(),
             history,

@@ -1,6 +1,7 @@
 //! The driver for Redis 7 and later, and Valkey.
 
 mod commands;
+mod look_back;
 pub(super) mod merge;
 mod stream;
 pub(super) mod tail;

@@ -398,3 +398,48 @@ fn a_key_ends_with_the_later_expiry_time() {
             .contains("sets one again")
     );
 }
+
+#[test]
+fn no_operation_restarts_the_only_copy_of_a_tail_and_its_loss_stays_open() {
+    if !has_redis() {
+        return;
+    }
+    let agent = "tail_limit_mib = 1\ncommands.restart.run = ['true']";
+    let mut set = start("repl-backlog-size 8mb\n", agent);
+    let (old, _) = diverge(&mut set, &format!("set big {}", "x".repeat(2 << 20)));
+    set.spawn_agent(old);
+    wait_state(&set, "1", "unsaved");
+    let rolling = ["op", "run", "rolling", "restart", "--on", "service=db"];
+    set.cluster.run(&rolling).ok();
+    let shown = || set.cluster.run(&["op", "show", "1"]).ok();
+    eventually("the step waits", || {
+        shown().contains("has unsaved writes").then_some(())
+    });
+    set.start_redis(old);
+    eventually("the loss is named", || {
+        let problem = wait_state(&set, "1", "unsaved")["problem"].to_string();
+        problem.contains("probably lost").then_some(())
+    });
+    divergence(&set, &["discard", "1"]).ok();
+    set.cluster.run(&["op", "watch", "1"]).ok();
+}
+
+#[test]
+fn write_that_would_stall_the_primary_is_held_and_the_check_sees_deletions() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let fill = "eval \"for i = 1, 20000 do redis.call('rpush', 'user:q', i) end\" 0";
+    commands(&set, 0, &format!("{fill}; set user:kept 1; wait 2 0"));
+    let removals = String::from_iter((1..=300).map(|it| format!("lrem user:q 1 {it};")));
+    let (old, new) = diverge(&mut set, &format!("unlink user:kept; multi;{removals}exec"));
+    let check = "if changes[1].command[1] == 'DEL' then return 'no deletions' end";
+    std::fs::write(set.nodes[old].home.join("check.lua"), check).unwrap();
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    divergence(&set, &["merge", "1"]).ok();
+    let held = divergence(&set, &["export", "1", "--held"]).ok();
+    assert!(held.contains("no deletions") && held.contains("would stall"));
+    assert_eq!(commands(&set, new, "llen user:q; get user:kept"), "20000 1");
+}

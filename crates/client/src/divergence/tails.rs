@@ -164,13 +164,14 @@ impl Tails {
         );
     }
 
-    /// Closes a shard's unsaved tails, once its copy resyncs because it no longer has them.
+    /// Notes that a shard's copy resyncs although a tail is unsaved, because it no longer has it.
+    /// The divergence stays open, so that the loss is seen.
     pub fn note_resynced(&self, shard: &GroupName) {
+        let why = "the writes are probably lost: the copy changed before they were saved, as by a \
+                   restart; `discard` closes this";
         for Manifest { report, .. } in self.manifests().values_mut() {
             if report.state == TailState::Unsaved && report.shard.name == *shard {
-                report.state = TailState::Dropped;
-                report.problem =
-                    Some("the copy changed before it was saved, as by a restart".into());
+                report.problem = Some(why.into());
             }
         }
     }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{
     Cause, GroupName, NodeName, OperationNumber, OperationStep, Phase, StepCondition, StepPlace,
+    TailState,
 };
 
 use super::agents::Outage;
@@ -25,6 +26,8 @@ pub(super) enum Obstacle<'a> {
     ForeignAgent(&'a NodeName),
     UnknownCommand(&'a NodeName, &'a str),
     NodeBusy(&'a NodeName, OperationNumber),
+    /// The node has the only copy of this divergence's writes, in memory.
+    UnsavedTail(&'a NodeName, u64),
     /// As many other nodes as allowed are unavailable.
     Exhausted(&'a NodeName),
     /// The same, among the nodes with this label and value.
@@ -193,6 +196,8 @@ pub(super) struct DisruptionBudget<'a> {
     others: Vec<(OperationNumber, Account<'a>)>,
     /// Nodes whose service has lost its session, even if this operation does not count them.
     absent: Vec<&'a NodeName>,
+    /// Nodes with an unsaved divergence, and its id.
+    unsaved: BTreeMap<&'a NodeName, u64>,
     /// Results of `strands`, which visits all groups of a node. The borrowed state cannot change.
     stranded: BTreeMap<(&'a NodeName, Needs), Option<Obstacle<'a>>>,
 }
@@ -211,6 +216,10 @@ impl<'a> DisruptionBudget<'a> {
                 .collect(),
             claims,
             absent: absent.map(|(node, _)| node).collect(),
+            unsaved: (state.divergences())
+                .filter(|it| it.tail.state == TailState::Unsaved)
+                .map(|it| (&it.tail.node, it.id))
+                .collect(),
             stranded: BTreeMap::new(),
         }
     }
@@ -256,6 +265,9 @@ impl<'a> DisruptionBudget<'a> {
         }
         if let Some(other) = self.claims.busy.get(node) {
             return Err(Obstacle::NodeBusy(node, *other));
+        }
+        if let Some(id) = self.unsaved.get(node).filter(|_| may_restart(planned)) {
+            return Err(Obstacle::UnsavedTail(node, *id));
         }
         self.own.allow(node)?;
         let mut others = self

@@ -147,6 +147,9 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
             format!("the agent of node {node:?} knows no {run:?}")
         }
         Obstacle::NodeBusy(node, other) => format!("operation {other} works on node {node:?}"),
+        Obstacle::UnsavedTail(node, id) => {
+            format!("node {node:?} has unsaved writes; see `quorate divergence show {id}`")
+        }
         Obstacle::Exhausted(own) => {
             let others = || {
                 budget

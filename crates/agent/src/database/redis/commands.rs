@@ -175,7 +175,7 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
         }
         ("DEL" | "UNLINK", keys) => keys
             .iter()
-            .map(|it| part("UNLINK", &[it], None, Effect::Other))
+            .map(|it| part("DEL", &[it], None, Effect::Other))
             .collect(),
         ("XGROUP" | "BITOP", [_, key, ..]) => {
             vec![Change::new(key.clone(), Effect::Unknown, words.to_vec())]
@@ -193,7 +193,7 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
 pub(super) fn is_linear(change: &Change) -> bool {
     let is_quick = |name: &Blob| {
         [
-            "SET", "HSET", "HDEL", "SREM", "ZREM", "UNLINK", "LPUSH", "RPUSH",
+            "SET", "HSET", "HDEL", "SREM", "ZREM", "DEL", "LPUSH", "RPUSH",
         ]
         .contains(&&*name.text())
     };

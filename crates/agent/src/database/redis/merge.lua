@@ -117,6 +117,20 @@ local function run_check(edits)
   return ((has_run and '' or 'the check fails: ') .. tostring(reason):sub(1, 500):gsub('%*', '\1'))
 end
 
+local SCANS_LIST, SCANNED_MAX = { LREM = true, LINSERT = true }, 5000000
+
+-- Such a write may be what made the former primary hang.
+local function scans_too_much(edits)
+  local items = 0
+  for _, edit in ipairs(edits) do
+    if SCANS_LIST[ARGV[edit.first]] then
+      select_db(edit.db)
+      items = items + (tonumber(try('LLEN', edit.key)) or 0)
+    end
+  end
+  return items > SCANNED_MAX
+end
+
 local function decide(edits, held)
   local numbers, loses, is_outbid, has_other_rule = {}, true, false, false
   for _, edit in ipairs(edits) do
@@ -127,6 +141,7 @@ local function decide(edits, held)
     has_other_rule = has_other_rule or edit.action ~= 'max' and edit.action ~= 'extend'
   end
   if loses then return 's' end
+  if scans_too_much(edits) then return 'hit scans so many list items that the primary would stall' end
   if is_outbid and has_other_rule then
     return "hthe leader's value supersedes only a part of this transaction"
   end
@@ -156,6 +171,8 @@ local function apply(edit)
     call('SET', edit.key, ARGV[edit.first + 2], 'KEEPTTL')
     return call('PEXPIREAT', edit.key, edit.expires, 'GT')
   end
+  -- A large value is freed in the background.
+  if ARGV[edit.first] == 'DEL' then return call('UNLINK', edit.key) end
   call(unpack(ARGV, edit.first, edit.last))
   if gets_time then call('PEXPIREAT', edit.key, edit.expires) end
 end

@@ -1,5 +1,6 @@
 //! Merges a tail into the primary, by the script `merge.lua`.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant};
 
@@ -18,8 +19,8 @@ use crate::database::divergence::Primary;
 use crate::resp::{Connection, Frame, Pipeline, text_of};
 
 const SCRIPT: &str = include_str!("merge.lua");
-/// Time limit for a batch with `merge_check`. Retrying a slower one could cause repeated failovers.
-const CHECK_TIME_MAX: Duration = Duration::from_secs(1);
+/// Time limit for a batch that may be slow. Retrying a slower one could cause repeated failovers.
+const BATCH_TIME_MAX: Duration = Duration::from_secs(1);
 const REPLICATION_TIME: Duration = Duration::from_secs(5);
 /// A merge leaves the rest of `maxmemory` to the service, and looks after sending so many bytes.
 const MEMORY_PERCENT_MAX: u64 = 85;
@@ -161,7 +162,7 @@ fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit, previewed: &KeyFilter) {
 
 /// A key grows once, however often a batch changes it.
 fn growth_of(steps: &[Step]) -> usize {
-    let mut by_key = std::collections::BTreeMap::new();
+    let mut by_key = BTreeMap::new();
     for Edit { change, .. } in steps.iter().flat_map(Step::edits) {
         let bytes = by_key.entry((change.db, &change.key)).or_default();
         *bytes = growth_bytes(change).max(*bytes);
@@ -193,15 +194,20 @@ fn verdict_of(reply: &Frame) -> Verdict {
 impl RedisTarget {
     /// Watches the keys of the rule `unchanged`, and reads the primary's writes up to that moment.
     async fn watch(&mut self, steps: &[Step]) -> io::Result<()> {
-        let mut pipeline = Pipeline::default();
+        let mut by_db = BTreeMap::<u32, Vec<&[u8]>>::new();
         let edits = steps.iter().flat_map(Step::edits);
-        for edit in edits
+        for Edit { change, .. } in edits
             .filter(|it| it.merge == Strategy::Unchanged && self.is_unchanged(it) != Some(false))
         {
-            pipeline.push(&["SELECT", &edit.change.db.to_string()]);
-            pipeline.push(&[b"WATCH", edit.change.key.0.as_slice()]);
-            // This deletes a key that has expired, which the stream then shows.
-            pipeline.push(&[b"EXISTS", edit.change.key.0.as_slice()]);
+            by_db.entry(change.db).or_default().push(&change.key.0);
+        }
+        let mut pipeline = Pipeline::default();
+        for (db, keys) in &by_db {
+            pipeline.push(&["SELECT", &db.to_string()]);
+            // `EXISTS` deletes a key that has expired, which the stream then shows.
+            for command in ["WATCH", "EXISTS"] {
+                pipeline.push(&[&[command.as_bytes()], &keys[..]].concat());
+            }
         }
         // An open stream is always read, or the primary would buffer it.
         let Some(fork) = self
@@ -251,12 +257,24 @@ impl RedisTarget {
         Ok(())
     }
 
-    /// Runs the merge script. If `merge_check` makes it slow, returns an error that stops retries.
-    /// After a timeout, a `BUSY` reply to `PING` tells a hung script from a network fault.
-    async fn run_script(&mut self, pipeline: Pipeline) -> io::Result<Frame> {
+    /// Runs the merge script. If a command or `merge_check` makes it slow, returns an error that
+    /// stops retries. After a timeout, a `BUSY` reply to `PING` tells a hung check from a network
+    /// fault.
+    async fn run_script(&mut self, pipeline: Pipeline, steps: &[Step]) -> io::Result<Frame> {
         let since = Instant::now();
         let reply = run(&mut self.connection, pipeline).await;
-        if self.config.merge_check.is_none() || since.elapsed() < CHECK_TIME_MAX {
+        if since.elapsed() < BATCH_TIME_MAX {
+            return reply;
+        }
+        let stop = |remedy: &str| {
+            let address = &self.primary.address;
+            let why = format!("{address} took over {BATCH_TIME_MAX:?} for a few writes; {remedy}");
+            Err(io::Error::new(io::ErrorKind::InvalidInput, why))
+        };
+        if (steps.iter().flat_map(Step::edits)).any(|it| is_linear(&it.change)) {
+            return stop("hold the keys of slow commands, or merge again");
+        }
+        if self.config.merge_check.is_none() {
             return reply;
         }
         let ping = async {
@@ -270,11 +288,7 @@ impl RedisTarget {
                 .await
                 .is_err_and(|it| it.to_string().contains("BUSY"))
         {
-            let why = format!(
-                "{} took over {CHECK_TIME_MAX:?} for a few writes; correct `merge_check`, or merge again",
-                self.primary.address
-            );
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+            return stop("correct `merge_check`, or merge again");
         }
         reply
     }
@@ -366,7 +380,7 @@ impl Target for RedisTarget {
             pipeline.push(&["MULTI"]);
             pipeline.push(&call);
             pipeline.push(&["EXEC"]);
-            let Frame::Array(mut replies) = self.run_script(pipeline).await? else {
+            let Frame::Array(mut replies) = self.run_script(pipeline, steps).await? else {
                 continue;
             };
             if self.scope.is_dry_run {

@@ -11,12 +11,12 @@ use tokio::io::{
 };
 
 use super::commands::changes_of;
+use super::look_back::selected_database;
 use super::{Info, in_time};
 use crate::resp::Connection;
 
 /// The database of the commands before the stream's first `SELECT`.
 pub(super) const UNKNOWN_DB: u32 = u32::MAX;
-const SELECT: &[u8] = b"*2\r\n$6\r\nSELECT\r\n";
 const LINE_BYTES_MAX: u64 = 1024;
 /// Within any usual `repl-timeout`.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -25,7 +25,7 @@ const MARK_BYTES: usize = 40;
 pub(super) struct Stream {
     reader: Box<dyn AsyncBufRead + Unpin>,
     /// Sends keep-alives; the time is that of the last one.
-    writer: Option<(Box<dyn AsyncWrite + Unpin>, Instant)>,
+    writer: (Box<dyn AsyncWrite + Unpin>, Instant),
     /// The offset of the last byte that was read.
     pub(super) offset: u64,
     pub(super) db: u32,
@@ -58,7 +58,7 @@ impl Stream {
         let (reader, writer) = tokio::io::split(connection.into_stream());
         Ok(Self {
             reader: Box::new(BufReader::new(reader)),
-            writer: Some((Box::new(writer), Instant::now())),
+            writer: (Box::new(writer), Instant::now()),
             offset: after.unwrap_or(0),
             db: UNKNOWN_DB,
         })
@@ -131,11 +131,8 @@ impl Stream {
 
     /// An empty line keeps the server from closing the stream, and acknowledges nothing.
     pub(super) async fn keep_alive(&mut self) -> io::Result<()> {
-        if let Some((writer, at)) = self
-            .writer
-            .as_mut()
-            .filter(|it| it.1.elapsed() >= KEEP_ALIVE_INTERVAL)
-        {
+        let (writer, at) = &mut self.writer;
+        if at.elapsed() >= KEEP_ALIVE_INTERVAL {
             *at = Instant::now();
             in_time(writer.write_all(b"\n")).await?;
             in_time(writer.flush()).await?;
@@ -170,29 +167,10 @@ impl Stream {
         }
     }
 
-    /// Skips to an offset, and learns the database from the last `SELECT` before it. The skipped
-    /// bytes may begin inside a command.
-    pub(super) async fn skip_to(&mut self, offset: u64) -> io::Result<()> {
-        let mut skipped = in_time(self.bytes(offset - self.offset)).await?;
-        let Some(at) = skipped.windows(SELECT.len()).rposition(|it| it == SELECT) else {
-            return Ok(());
-        };
-        let rest = skipped.split_off(at);
-        let end = rest.len() as u64;
-        let mut rest = Self {
-            reader: Box::new(io::Cursor::new(rest)),
-            writer: None,
-            offset: 0,
-            db: UNKNOWN_DB,
-        };
-        // The match could be inside a value, so accept it only if the rest parses as commands.
-        while rest.offset < end {
-            if rest.next().await.is_err() {
-                return Ok(());
-            }
-        }
-        self.db = rest.db;
-        Ok(())
+    /// Skips to an offset, and returns the database of the last `SELECT` before it.
+    pub(super) async fn skip_to(&mut self, offset: u64) -> io::Result<Option<u32>> {
+        let skipped = in_time(self.bytes(offset - self.offset)).await?;
+        Ok(selected_database(&skipped))
     }
 
     /// Copies an RDB file. It comes with its length, or between two random marks.

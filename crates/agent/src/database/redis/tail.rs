@@ -91,7 +91,10 @@ impl Source {
             return self.stream.copy_snapshot(writer).await;
         }
         let TailRange { fork, end, .. } = tail.range;
-        self.stream.skip_to(fork.offset).await?;
+        // A value that began before the skipped bytes can still pass for a `SELECT`.
+        let selected = self.stream.skip_to(fork.offset).await?;
+        let selected = selected.filter(|db| tail.only_database.is_none_or(|it| it == *db));
+        self.stream.db = selected.unwrap_or(UNKNOWN_DB);
         while self.stream.offset < end.offset {
             let (mut writes, until) =
                 (Vec::new(), end.offset.min(self.stream.offset + CHUNK_BYTES));
@@ -154,7 +157,7 @@ impl Source {
         for (change, time) in changes.iter_mut().zip(times) {
             match time {
                 None => make_unknown(change),
-                Some(_) if change.command[0].0 == b"UNLINK" => {}
+                Some(_) if change.command[0].0 == b"DEL" => {}
                 Some(MISSING) => change.expires_at_ms = Some(0),
                 Some(time) => {
                     let own = change.expires_at_ms.unwrap_or(0);
