@@ -37,6 +37,7 @@ impl State {
         // group, the two tenures get different tokens.
         self.fire_deadlines(&mut cx);
         self.complete(&mut cx);
+        self.record_deadlines(&mut cx, envelope);
         let (outcome, is_retry) = match self.recall(&envelope.request) {
             Recall::Answer(outcome) => (outcome, true),
             _ => (self.apply_command(&mut cx, term, envelope), false),
@@ -98,6 +99,7 @@ impl State {
     fn complete(&mut self, cx: &mut Context<'_>) {
         for _ in 0..ROUNDS_MAX {
             self.settle_all(cx);
+            cx.notes.background_from = Some(cx.events.len());
             self.run_sweep(cx);
             self.run_balance(cx);
             self.settle_all(cx);

@@ -114,6 +114,16 @@ pub(crate) struct Notes {
     pub(crate) made: Option<Change>,
     /// Steps of operations that ended, and operations.
     pub(crate) steps: Vec<Change>,
+    /// The first event of the background work after the command, such as spreading leaders.
+    pub(crate) background_from: Option<usize>,
+}
+
+/// Changes that are recorded under one user.
+#[derive(Default)]
+struct Noted {
+    changes: Vec<Change>,
+    moves: Vec<Move>,
+    keys: Vec<Change>,
 }
 
 impl Notes {
@@ -216,10 +226,7 @@ impl State {
         Notes {
             begun: (events, self.kv.revision()),
             was_on: self.record.is_on,
-            ended: Vec::new(),
-            order: None,
-            made: None,
-            steps: Vec::new(),
+            ..Notes::default()
         }
     }
 
@@ -230,9 +237,41 @@ impl State {
         let is_recorded = self.record.is_on || matches!(command, Command::Access { .. });
         if is_recorded && envelope.request != RequestKey::Internal {
             let is_foreign = || self.has_planners() && self.ends_foreign_lease(envelope);
-            let on = command.governs().or_else(|| is_foreign().then(Vec::new));
+            let on = self
+                .subjects_of(command)
+                .or_else(|| is_foreign().then(Vec::new));
             cx.notes.order = on.map(|on| (self.describe(command), on));
         }
+    }
+
+    /// What a command concerns, if somebody governs by it. From level 3 on, that includes what
+    /// the command names only by a number.
+    fn subjects_of(&self, command: &Command) -> Option<Vec<Subject>> {
+        let mut on = command.governs()?;
+        match command {
+            _ if !self.has_planners() => {}
+            Command::RevokeSession { session } => {
+                let node = self.session(*session).and_then(|it| it.node.clone());
+                on.extend(node.map(Subject::Node));
+            }
+            Command::Decide { change, .. } => {
+                let mut waiting = self.waiting_changes(self.cluster_time);
+                if let Some((_, waiting)) = waiting.find(|it| it.0 == *change) {
+                    on = self.subjects_of_change(waiting);
+                }
+            }
+            _ => {}
+        }
+        Some(on)
+    }
+
+    fn subjects_of_change(&self, waiting: &WaitingChange) -> Vec<Subject> {
+        let on = match &waiting.change {
+            AskedChange::Command(command) => self.subjects_of(command),
+            AskedChange::Members { .. } => None,
+        };
+        let by = (self.has_planners()).then(|| Subject::User(waiting.by.to_string()));
+        on.into_iter().flatten().chain(by).collect()
     }
 
     /// A change that has its approvals, before it is made.
@@ -242,18 +281,9 @@ impl State {
         waiting: &WaitingChange,
         decision: &Decision,
     ) -> Change {
-        let on = match &waiting.change {
-            AskedChange::Command(command) => command.governs(),
-            AskedChange::Members { .. } => None,
-        };
-        let mut on = on.unwrap_or_default();
-        on.extend(
-            self.has_planners()
-                .then(|| Subject::User(waiting.by.to_string())),
-        );
         Change::Ordered {
             what: self.describe_change(&waiting.change).into(),
-            on,
+            on: self.subjects_of_change(waiting),
             approvals: Some(Approvals {
                 change,
                 asked_by: waiting.by.clone(),
@@ -318,6 +348,22 @@ impl State {
         changed.map(change).collect()
     }
 
+    /// Records what happened before the command. Any entry can bring a deadline about, so its user
+    /// and its trace have no part in that.
+    pub(crate) fn record_deadlines(&mut self, cx: &mut Context<'_>, envelope: &Envelope) {
+        if !self.has_planners() {
+            return;
+        }
+        if self.record.is_on {
+            self.note_wall(envelope.wall);
+            let is_internal = envelope.request == RequestKey::Internal;
+            let trace = Some(envelope.trace).filter(|_| is_internal);
+            let found = self.take_noted(cx, None, cx.events.len());
+            self.add_items(servers(), trace.unwrap_or_default(), found, cx.events);
+        }
+        cx.notes = self.begin_notes(cx.events.len());
+    }
+
     /// Records what an apply changed. `outcome` is `None` for a retry, which changes nothing itself.
     pub(crate) fn record_changes(
         &mut self,
@@ -328,41 +374,74 @@ impl State {
         if !cx.notes.was_on && !self.record.is_on {
             return;
         }
-        let (begun, keys_begun) = cx.notes.begun;
-        let (then, wall) = self.record.clock;
-        let is_old = wall.0 == 0 || self.cluster_time.ms_since(then) >= CLOCK_EVERY_MS;
-        // Cluster time stands still during an outage.
-        let has_jumped =
-            self.has_planners() && envelope.wall.0.abs_diff(self.wall_now().0) > CLOCK_ERROR_MS;
-        if (is_old || has_jumped) && envelope.wall > WallTime::default() {
-            Arc::make_mut(&mut self.record).clock = (self.cluster_time, envelope.wall);
-        }
-        let mut changes = Vec::new();
+        self.note_wall(envelope.wall);
         let (made, order) = (cx.notes.made.take(), cx.notes.order.take());
-        changes
-            .extend(made.or_else(|| outcome.and_then(|outcome| ordered(envelope, order, outcome))));
-        let ended = std::mem::take(&mut cx.notes.ended).into_iter();
-        changes.append(&mut cx.notes.steps);
-        changes.extend(ended.map(|(node, cause)| Change::SessionEnded { node, cause }));
-        let mut moves: Vec<Move> = cx.events[begun..]
-            .iter()
-            .filter_map(|it| move_of(self, it))
-            .collect();
+        let first = made.or_else(|| outcome.and_then(|outcome| ordered(envelope, order, outcome)));
+        let background = cx.notes.background_from.filter(|_| self.has_planners());
+        let background = background.unwrap_or(cx.events.len());
+        let mut found = self.take_noted(cx, first, background);
+        let mut unordered = Noted {
+            moves: self.moves_in(&cx.events[background..]),
+            ..Noted::default()
+        };
         if self.has_planners() && cx.notes.was_on != self.record.is_on {
             // To say who led at a time, a reader needs the gaps, and the leaders after each.
-            if let Some(Change::Ordered { on, .. }) = changes.first_mut() {
+            if let Some(Change::Ordered { on, .. }) = found.changes.first_mut() {
                 on.push(Subject::Servers);
             }
             if self.record.is_on {
-                moves = self.current_tenures();
+                (found.moves, unordered.moves) = (self.current_tenures(), Vec::new());
+            } else {
+                found.moves.append(&mut unordered.moves);
             }
         }
-        let mut keys = self.changed_keys(keys_begun);
-        let by = match changes.first().or(keys.first()) {
+        let by = match found.changes.first().or(found.keys.first()) {
             Some(Change::Ordered { .. } | Change::Key { .. }) => user_of(envelope),
             // Nobody ordered the others: a session expired, say.
-            _ => servers(),
+            _ => {
+                found.moves.append(&mut unordered.moves);
+                servers()
+            }
         };
+        self.add_items(by, envelope.trace, found, cx.events);
+        self.add_items(servers(), TraceId::default(), unordered, cx.events);
+    }
+
+    fn note_wall(&mut self, now: WallTime) {
+        let (then, wall) = self.record.clock;
+        let is_old = wall.0 == 0 || self.cluster_time.ms_since(then) >= CLOCK_EVERY_MS;
+        // Cluster time stands still during an outage.
+        let has_jumped = self.has_planners() && now.0.abs_diff(self.wall_now().0) > CLOCK_ERROR_MS;
+        if (is_old || has_jumped) && now > WallTime::default() {
+            Arc::make_mut(&mut self.record).clock = (self.cluster_time, now);
+        }
+    }
+
+    /// What has changed since the notes began, up to the event `end`.
+    fn take_noted(&self, cx: &mut Context<'_>, first: Option<Change>, end: usize) -> Noted {
+        let (begun, keys_begun) = cx.notes.begun;
+        let mut changes = Vec::from_iter(first);
+        changes.append(&mut cx.notes.steps);
+        let ended = cx.notes.ended.drain(..);
+        changes.extend(ended.map(|(node, cause)| Change::SessionEnded { node, cause }));
+        Noted {
+            changes,
+            moves: self.moves_in(&cx.events[begun..end]),
+            keys: self.changed_keys(keys_begun),
+        }
+    }
+
+    fn moves_in(&self, events: &[Event]) -> Vec<Move> {
+        events.iter().filter_map(|it| move_of(self, it)).collect()
+    }
+
+    /// Adds as many items as the changes need.
+    fn add_items(&mut self, by: Principal, trace: TraceId, found: Noted, events: &mut Vec<Event>) {
+        let Noted {
+            mut changes,
+            mut moves,
+            mut keys,
+        } = found;
         while !changes.is_empty() || !moves.is_empty() || !keys.is_empty() {
             changes.extend(take_some(&mut keys, |change| match change {
                 Change::Key { key, .. } => key.len(),
@@ -372,8 +451,7 @@ impl State {
             if !some.is_empty() {
                 changes.push(Change::Tenures(Moves::pack(some, self.revision)));
             }
-            let changes = std::mem::take(&mut changes);
-            self.add_item(by.clone(), envelope.trace, changes, cx.events);
+            self.add_item(by.clone(), trace, std::mem::take(&mut changes), events);
         }
     }
 

@@ -100,13 +100,28 @@ impl Checkpoint {
     /// Whether a note is this checkpoint with a key's signature, and nothing else.
     #[must_use]
     pub fn is_signed(&self, note: &str, key: &PublicKey) -> bool {
-        let text = self.text();
-        let signature = || {
-            let line = note.strip_prefix(&format!("{text}\n\u{2014} {} ", self.origin))?;
-            let signed = BASE64.decode(line.strip_suffix('\n')?).ok()?;
-            Signature::from_bytes(signed.strip_prefix(&key_number(&self.origin, key))?)
-        };
-        signature().is_some_and(|it| key.verifies(text.as_bytes(), &it))
+        self.signature(note).is_some_and(|(number, signature)| {
+            number == key_number(&self.origin, key)
+                && key.verifies(self.text().as_bytes(), &signature)
+        })
+    }
+
+    /// Whether a note is this checkpoint with one signature, which claims to be of none of the keys.
+    pub fn names_other_key<'a>(
+        &self,
+        note: &str,
+        mut keys: impl Iterator<Item = &'a PublicKey>,
+    ) -> bool {
+        let signature = self.signature(note);
+        signature.is_some_and(|(number, _)| keys.all(|it| key_number(&self.origin, it) != number))
+    }
+
+    /// The key's number and the signature, if the note has nothing else beside this checkpoint.
+    fn signature(&self, note: &str) -> Option<([u8; 4], Signature)> {
+        let line = note.strip_prefix(&format!("{}\n\u{2014} {} ", self.text(), self.origin))?;
+        let signed = BASE64.decode(line.strip_suffix('\n')?).ok()?;
+        let (number, signature) = signed.split_first_chunk()?;
+        Some((*number, Signature::from_bytes(signature)?))
     }
 
     /// Reads a signed checkpoint, and says which server's signature on it is genuine.

@@ -46,9 +46,9 @@ mod status;
 pub(crate) mod warnings;
 mod watch;
 
-pub(crate) use approvals::ask_for_members;
 pub(crate) use calls::Calls;
 pub(crate) use convert::group_state;
+pub(crate) use members::shape_of;
 pub(crate) use operations::step_status;
 
 use self::convert::unexpected;

@@ -52,6 +52,12 @@ impl Text {
             .then(|| serde_json::from_str(&self.0).ok())?
     }
 
+    /// Whether it is this message, stored as data or as the released sentence.
+    #[must_use]
+    pub fn is(&self, message: &Message) -> bool {
+        (self.message()).map_or_else(|| self.0 == level2::sentence(message), |it| it == *message)
+    }
+
     /// The sentence for people. Never store it in replicated data.
     #[must_use]
     pub fn render(&self) -> String {

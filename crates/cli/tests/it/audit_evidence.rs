@@ -49,6 +49,16 @@ fn a_file_with_anything_unproven_is_refused() {
         ] {
             assert_eq!(verify(&changed).code, 4, "{changed}");
         }
+        // Without its key history, the file must not pass for one of a forgotten key.
+        let mut bare: Value = serde_json::from_str(head).unwrap();
+        bare.as_object_mut().unwrap().remove("key_history");
+        let note = bare["checkpoint"].as_str().unwrap().to_owned();
+        let (signed, signature) = note.rsplit_once(' ').unwrap();
+        for forged in ["approved\n".to_owned(), format!("AAAA{}", &signature[4..])] {
+            bare["checkpoint"] = format!("{signed} {forged}").into();
+            fs::write(&path, format!("{bare}\n{items}")).unwrap();
+            assert_eq!(cluster.run(&["audit", "verify", &path]).code, 4, "{bare}");
+        }
     }
 }
 

@@ -190,3 +190,41 @@ async fn moves_an_operation_and_an_approval_of_level_2_finish_at_level_3() {
     fixture.check_audit_log();
     assert_eq!(fixture.json("op show 1")["status"], "done");
 }
+
+#[test]
+fn gaps_that_began_at_level_2_are_named() {
+    let fixture = Fixture::new("8fac92f-busy", Some("ada"));
+    let server = fixture.serve(2);
+    // After an outage, level 2 dates its items by the old clock for up to a second.
+    eventually("items have the right date", || {
+        fixture.run("group update jobs/2 --weight 2").ok();
+        let recent = fixture.run("audit all --since 1m").ok();
+        recent.contains("jobs/2").then_some(())
+    });
+    // Runs commands, and returns a time after them that no later item has.
+    let time_after = |commands: &[&str]| {
+        for words in commands {
+            fixture.run(words).ok();
+        }
+        let now = || std::time::UNIX_EPOCH.elapsed().unwrap().as_millis();
+        // The servers' estimate of the time may be some milliseconds off.
+        let time = now() + 100;
+        eventually("the time has passed", || (now() > time + 100).then_some(()));
+        let second = quorate_times::format_timestamp(time as u64).unwrap();
+        format!("{}.{:03}Z", second.replace(' ', "T"), time % 1_000)
+    };
+    let recorded = time_after(&["audit record-keys a/", "kv put a/1 x"]);
+    let unrecorded = time_after(&["audit record-keys a/ --off", "kv del a/1"]);
+    time_after(&["audit record-keys a/"]);
+    let said = fixture.run(&format!("audit key a/1 --at {recorded}")).ok();
+    assert!(said.contains("was put"), "{said}");
+    let query = format!("audit key a/1 --at {unrecorded}");
+    fixture.run(&query).fails(3, "may not have been recorded");
+    let off = time_after(&["audit off"]);
+    time_after(&["audit on"]);
+    drop(server);
+
+    let _server = fixture.serve(3);
+    let query = format!("audit group store/0000 --at {off}");
+    fixture.run(&query).fails(3, "it was off");
+}

@@ -337,3 +337,28 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
     std::thread::sleep(std::time::Duration::from_secs(4));
     set.write(0, "second");
 }
+
+#[test]
+fn changes_of_the_servers_need_the_approvals_of_their_effect() {
+    let teams = Teams::start();
+    teams.run("ada", "access enable").ok();
+    let changes = [
+        ("reshape", "--region west", r#"region: "" -> "west""#),
+        (
+            "remove-member",
+            "--peer-address 127.0.0.1:9",
+            "peer_address: ",
+        ),
+    ];
+    for (number, (action, flag, shown)) in (1..).zip(changes) {
+        let require = format!("access require {action} --approvals 1");
+        teams.run("ada", &require).ok();
+        let asked = teams.run("ada", &format!("member update s2 {flag}"));
+        assert!(asked.code != 0 && asked.err.contains("approv"), "{asked:?}");
+        let change = teams.run("ann", &format!("approvals show {number}")).ok();
+        assert!(change.contains(shown), "{change}");
+    }
+    teams.run("ada", "member update s2 --priority 3").ok();
+    let voter = teams.run("ada", "member add s4 127.0.0.1:9 127.0.0.1:10 --promote");
+    voter.fails(4, "must approve it");
+}

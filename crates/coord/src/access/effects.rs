@@ -16,7 +16,7 @@ use crate::state::State;
 /// A holder cannot be expected to hand over in less time.
 const HANDOVER_MS_MIN: u64 = 1_000;
 
-/// Whether every handover is in effect a forced transfer.
+/// Whether every handover would be a forced transfer, once no rule extends its deadline.
 fn is_abrupt(spec: &GroupSpec) -> bool {
     spec.handover_overdue == OverduePolicy::Revoke && spec.handover_deadline_ms < HANDOVER_MS_MIN
 }
@@ -35,6 +35,7 @@ fn protects_less(old: &GroupSpec, new: &GroupSpec, polls: bool) -> bool {
         || deposes_sooner
         || new.depose_quorum != DeposeQuorum::Off && new.depose_window_ms > old.depose_window_ms
         || polls && (new.policy != old.policy || new.prepare_deadline_ms < old.prepare_deadline_ms)
+        || polls && new.require != old.require
 }
 
 fn drains(plan: &OperationPlan) -> bool {
@@ -55,6 +56,18 @@ fn strictest(one: ApprovalRule, other: ApprovalRule) -> ApprovalRule {
 }
 
 impl State {
+    /// How long a holder has for a handover. While forced transfers need approvals, no command may
+    /// get their effect from a short deadline.
+    pub(crate) fn handover_deadline_ms(&self, spec: &GroupSpec) -> u64 {
+        let is_protected = is_abrupt(spec)
+            && self.has_planners()
+            && self.approval_rule(Action::ForcedTransfer).is_some();
+        match is_protected {
+            true => HANDOVER_MS_MIN,
+            false => spec.handover_deadline_ms,
+        }
+    }
+
     /// The first action for which a command needs approvals, the prefix of the groups concerned, and
     /// a rule that covers all its effects.
     pub(super) fn approvals_for(
@@ -144,6 +157,16 @@ impl State {
                 ]
                 .concat()
             }
+            Command::UpdateGroup { group, spec, .. } => {
+                // Nodes that lack a label are not elected again.
+                let evicts = (self.group(group)).is_some_and(|it| it.spec.require != spec.require);
+                let cuts = self.may_cut_tenure(&envelope.command);
+                [
+                    only_if(cuts, Action::ForcedTransfer),
+                    only_if(evicts, Action::Drain),
+                ]
+                .concat()
+            }
             Command::RevokeLease { .. } => {
                 only_if(self.ends_foreign_lease(envelope), Action::RevokeSession)
             }
@@ -182,9 +205,6 @@ impl State {
             Command::CreateGroups { groups } => groups.iter().any(|(_, spec)| is_abrupt(spec)),
             Command::CreateShards { spec, .. } => is_abrupt(&spec.group),
             Command::UpdateGroup { group, spec, .. } => weakens(group, spec),
-            Command::Transfer { group, .. } => {
-                self.group(group).is_some_and(|it| is_abrupt(&it.spec))
-            }
             Command::DeleteGroup { group, .. } => is_protected(group),
             Command::SteerShards {
                 order: ShardOrder::Delete { set },
@@ -192,9 +212,10 @@ impl State {
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
             } => shards_of(set.clone()).any(|it| weakens(it, &spec.group)),
+            // A poll no longer waits for that node, which may have the newest data.
             Command::RevokeSession { session } => self
                 .groups_contended(*session)
-                .any(|it| it.holder() == Some(*session)),
+                .any(|it| it.holder() == Some(*session) || polls(&it.key.name, &it.spec)),
             _ => false,
         }
     }

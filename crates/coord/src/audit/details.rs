@@ -65,6 +65,16 @@ fn of_range(range: &KeyRange) -> Vec<Field> {
         .into()
 }
 
+/// What happens to an overdue handover says little without its deadline.
+fn of_spec_change(old: &GroupSpec, new: &GroupSpec) -> Vec<Field> {
+    let mut fields = Field::changed(old, new);
+    let deadline_ms = &new.handover_deadline_ms;
+    if old.handover_overdue != new.handover_overdue && old.handover_deadline_ms == *deadline_ms {
+        fields.push(Field::new("handover_deadline_ms", deadline_ms));
+    }
+    fields
+}
+
 /// A set's own fields, so that its group's are listed one by one.
 fn without_group(spec: &ShardSpec) -> ShardSpec {
     ShardSpec {
@@ -123,7 +133,7 @@ impl State {
             }
             Command::UpdateGroup { group, spec, .. } => self
                 .group(group)
-                .map_or_else(|| Field::chosen(spec), |it| Field::changed(&*it.spec, spec)),
+                .map_or_else(|| Field::chosen(spec), |it| of_spec_change(&it.spec, spec)),
             Command::CreateShards { spec, .. } => [
                 Field::chosen(&without_group(spec)),
                 Field::chosen(&spec.group),
@@ -136,7 +146,7 @@ impl State {
                 let old = old.map(|(_, it)| it.spec.clone()).unwrap_or_default();
                 [
                     Field::changed(&without_group(&old), &without_group(spec)),
-                    Field::changed(&old.group, &spec.group),
+                    of_spec_change(&old.group, &spec.group),
                 ]
                 .concat()
             }

@@ -178,7 +178,7 @@ impl State {
             node: bid.node.clone(),
             ready: None,
         });
-        let deadline_ms = self.by_id(id).spec.handover_deadline_ms;
+        let deadline_ms = self.handover_deadline_ms(&self.by_id(id).spec);
         self.transition(cx, id, Phase::Draining, kind.cause(), |group| {
             group.pending.get_or_insert(Box::new(Pending {
                 kind,

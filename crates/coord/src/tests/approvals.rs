@@ -397,6 +397,15 @@ fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss()
     };
     world.by("otto", update(spec(2, 5))).unwrap();
     waits(&world.by("otto", update(spec(1, 5))));
+    let mut elsewhere = spec(2, 5);
+    elsewhere.require.insert("host".into(), "stale".into());
+    waits(&world.by("otto", update(elsewhere)));
+    let node_role = grant("tester", role(AccessRole::Node, ""));
+    world.change("ada", node_role).unwrap();
+    let voter = world.open("n1");
+    world.contend(voter, "db");
+    assert_eq!(world.group("db").holder(), None);
+    waits(&world.by("otto", Command::RevokeSession { session: voter.id }));
 }
 
 #[test]
@@ -415,4 +424,53 @@ fn a_waiting_change_does_not_outlive_its_group() {
         world.approve("amy", second),
         Err(Rejection::UnknownChange { change: second })
     );
+}
+
+#[test]
+fn other_required_labels_need_the_approvals_of_a_drain() {
+    let mut world = governed();
+    world.raise(3);
+    world.change("ada", require(Action::Drain, 1)).unwrap();
+    let update = |spec| Command::UpdateGroup {
+        group: group("jobs/1"),
+        spec,
+        expected: None,
+    };
+    let mut spec = GroupSpec {
+        weight: 2,
+        ..plain()
+    };
+    world.by("otto", update(spec.clone())).unwrap();
+    spec.require.insert("zone".into(), "nowhere".into());
+    waits(&world.by("otto", update(spec)));
+}
+
+#[test]
+fn no_handover_is_revoked_within_a_second_while_forced_transfers_need_approvals() {
+    let mut world = governed();
+    world.raise(3);
+    let spec = GroupSpec {
+        handover_deadline_ms: 1,
+        handover_overdue: quorate_types::OverduePolicy::Revoke,
+        ..plain()
+    };
+    world.create("hasty", spec);
+    let rule = require(Action::ForcedTransfer, 1);
+    world.change("ada", rule).unwrap();
+    let node_role = grant("tester", role(AccessRole::Node, ""));
+    world.change("ada", node_role).unwrap();
+    let [holder, _] = ["n1", "n2"].map(|name| {
+        let session = world.open(name);
+        world.contend(session, "hasty");
+        session
+    });
+    let drain = Command::AdmitNode {
+        node: node("n1"),
+        admission: quorate_types::NodeAdmission::Draining,
+    };
+    world.by("otto", drain).unwrap();
+    world.advance(999);
+    world.check("hasty", quorate_types::Phase::Draining, Some(holder));
+    world.advance(1);
+    world.check("hasty", quorate_types::Phase::Revoking, Some(holder));
 }

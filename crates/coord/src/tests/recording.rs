@@ -107,3 +107,28 @@ fn what_is_off_records_nothing_and_a_restored_cluster_begins_anew() {
     world.request_as(8, create("b")).unwrap();
     assert_eq!(world.state.record_tree().size(), size + 1);
 }
+
+#[test]
+fn an_election_at_a_deadline_is_not_by_the_user_of_the_next_order() {
+    let mut world = recorded();
+    world.raise(3);
+    world.create("a", plain());
+    // After a restore, groups are vacant until a deadline.
+    world.adopt(world.state.clone().restored(&Restore {
+        ttl_ms_longest: 1_000,
+        drift: Default::default(),
+    }));
+    let session = world.open("n1");
+    world.contend(session, "a");
+    world.check("a", quorate_types::Phase::Vacant, None);
+    world.now = world.now.plus_ms(60_000);
+    let groups = vec![(group("b"), plain())];
+    world.by("otto", Command::CreateGroups { groups }).unwrap();
+    let [election, order] = &items(&world)[..] else {
+        panic!("{:?}", items(&world))
+    };
+    assert_eq!(election.by.as_str(), "quorate");
+    assert!(matches!(election.changes[..], [Change::Tenures(_)]));
+    assert_eq!(order.by.as_str(), "otto");
+    assert!(matches!(order.changes[..], [Change::Ordered { .. }]));
+}

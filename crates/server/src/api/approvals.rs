@@ -1,8 +1,11 @@
 //! Changes that wait for approvals: lists them, decides about them, and makes those of the members.
 
-use quorate_consensus::MemberChange;
+use std::sync::Arc;
+
+use quorate_consensus::{Member, MemberChange, Standing};
 use quorate_coord as coord;
 use quorate_coord::{Command, Reply};
+use quorate_text::{Field, Message};
 use quorate_types::{Action, Principal, WallTime};
 use quorate_wire::api::{self, ApiError, Caller};
 
@@ -13,36 +16,68 @@ use crate::access::may_view;
 /// How long `quorate status` shows a change that was made without its approvals.
 const OVERRIDE_SHOWN_MS: u64 = 7 * 24 * 3_600_000;
 
-/// What a change of the members does, for approvals.
-fn described(change: &MemberChange) -> (Action, String) {
-    match change {
-        MemberChange::Remove { id } => (Action::RemoveMember, format!("remove server {id}")),
-        MemberChange::Replace { old, new } => {
-            let what = format!("replace server {old} by server {new}");
-            (Action::RemoveMember, what)
-        }
-        MemberChange::Reshape { shape } => {
-            (Action::Reshape, format!("change the quorums to {shape:?}"))
-        }
-        other => {
-            let change = serde_json::json!(other);
-            (
-                Action::ChangeMembers,
-                format!("change the servers: {change}"),
-            )
-        }
-    }
+/// A member's region decides the quorums, and another address can cut the member off.
+fn action_of_update(state: &coord::State, old: &Member, new: &Member) -> Action {
+    let effects = [
+        (old.region != new.region).then_some(Action::Reshape),
+        (old.peer_address != new.peer_address).then_some(Action::RemoveMember),
+    ];
+    let rules = (effects.into_iter().flatten())
+        .filter(|_| state.has_planners())
+        .filter_map(|action| Some((state.approval_rule(action)?.approvals, action)));
+    rules.max().map_or(Action::ChangeMembers, |it| it.1)
 }
 
-/// The command that asks whether a change of the members needs approvals. If it does, the command
-/// is refused, and the change waits.
-pub(crate) fn ask_for_members(change: &MemberChange) -> Command {
-    let (action, what) = described(change);
-    let change = serde_json::to_string(change).expect("a change of the members has a JSON form");
-    Command::AskForMembers {
-        action,
-        what,
-        change,
+impl ApiState {
+    /// What a change of the members does, for approvals.
+    fn described(&self, change: &MemberChange) -> (Action, String) {
+        let known = Arc::clone(&self.membership.borrow());
+        let state = &self.publisher.version().state;
+        match change {
+            MemberChange::Remove { id } => (Action::RemoveMember, format!("remove server {id}")),
+            MemberChange::Replace { old, new } => {
+                let what = format!("replace server {old} by server {new}");
+                (Action::RemoveMember, what)
+            }
+            MemberChange::Reshape { shape } => {
+                (Action::Reshape, format!("change the quorums to {shape:?}"))
+            }
+            MemberChange::Update { id, member } if let Some(old) = known.members().get(id) => {
+                let what = Message::Detailed {
+                    summary: Box::new(Message::Verbatim {
+                        value: format!("update server {id}"),
+                    }),
+                    fields: Field::changed(old, member),
+                    omitted: 0,
+                };
+                (action_of_update(state, old, member), what.render())
+            }
+            other => {
+                let adds_voter = match other {
+                    MemberChange::AddLearner { member, .. } => {
+                        member.standing == Standing::Promoted
+                    }
+                    _ => matches!(other, MemberChange::Promote { .. }),
+                };
+                let action = match adds_voter && state.has_planners() {
+                    true => Action::Reshape,
+                    false => Action::ChangeMembers,
+                };
+                let change = serde_json::json!(other);
+                (action, format!("change the servers: {change}"))
+            }
+        }
+    }
+
+    /// The command that asks whether a change of the members needs approvals. If it does, the
+    /// command is refused, and the change waits.
+    pub(crate) fn ask_for_members(&self, change: &MemberChange) -> Command {
+        let (action, what) = self.described(change);
+        Command::AskForMembers {
+            action,
+            what,
+            change: serde_json::to_string(change).expect("a change of the members has a JSON form"),
+        }
     }
 }
 
@@ -194,7 +229,7 @@ impl ApiState {
                     caller,
                     coord::RequestKey::Unkeyed,
                     api::CONTRACT,
-                    ask_for_members(&change),
+                    self.ask_for_members(&change),
                 )
                 .await?;
             outcome.map_err(|rejection| super::refusal::of_rejection(&rejection))?;

@@ -146,7 +146,7 @@ fn member_of(member: api::NewMember) -> Result<Member, ApiError> {
 }
 
 /// The shape of the quorums; during a change, of the next ones.
-pub(super) fn shape_of(configuration: &Configuration) -> QuorumShape {
+pub(crate) fn shape_of(configuration: &Configuration) -> QuorumShape {
     match configuration.incoming.shape {
         Shape::Majority => QuorumShape::Majority,
         Shape::Flexible { election, commit } => QuorumShape::Flexible { election, commit },

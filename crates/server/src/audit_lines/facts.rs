@@ -1,7 +1,7 @@
 //! What a line of the audit log says, as fields of `-o json`.
 
 use quorate_record::{Approvals, Change, Item, Move, Moved};
-use quorate_text::Message;
+use quorate_text::{Message, Text};
 use quorate_types::{Cause, FencingToken, GroupName, NodeName, ReplicaId, TenureNumber, Term};
 use serde::Serialize;
 
@@ -31,9 +31,18 @@ pub struct Facts {
     pub change: Option<Message>,
     #[serde(skip_serializing_if = "Option::is_none")]
     approvals: Option<Approvals>,
+    /// What was ordered, at any feature level.
+    #[serde(skip)]
+    order: Option<Text>,
 }
 
 impl Facts {
+    /// Whether this is what was ordered. Unlike `change`, it works for items of feature level 2.
+    #[must_use]
+    pub fn orders(&self, message: &Message) -> bool {
+        self.order.as_ref().is_some_and(|it| it.is(message))
+    }
+
     pub(super) fn of(item: &Item, change: &Change) -> Self {
         let of_kind = |kind| Self {
             kind,
@@ -45,6 +54,7 @@ impl Facts {
             } => Self {
                 change: what.message(),
                 approvals: approvals.clone(),
+                order: Some(what.clone()),
                 ..of_kind("ordered")
             },
             Change::Elected { leader, .. } => Self {

@@ -13,7 +13,6 @@ use quorate_wire::etcd::etcdserverpb::cluster_server::Cluster;
 use tonic::{Request, Response, Status};
 
 use super::{Caller, Etcd};
-use crate::api::ask_for_members;
 use crate::membership::Known;
 
 impl Etcd {
@@ -83,7 +82,8 @@ impl Etcd {
         if self.api.asks_for_members() {
             // What would be refused in the end is refused at once.
             self.make_members(change.clone(), true).await?;
-            self.apply(caller, ask_for_members(&change)).await?;
+            self.apply(caller, self.api.ask_for_members(&change))
+                .await?;
         }
         self.make_members(change, false).await
     }

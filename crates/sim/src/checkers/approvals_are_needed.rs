@@ -58,10 +58,16 @@ fn governed(command: &Command) -> Option<(Action, &str)> {
     })
 }
 
-/// The actions that an order counts as, because it takes replicas from their nodes.
+/// The actions that an order counts as, because it takes replicas or tenures from nodes.
 fn evictions(command: &Command, before: &State) -> &'static [Action] {
-    let Command::SteerShards { order } = command else {
-        return &[];
+    let order = match command {
+        Command::SteerShards { order } => order,
+        Command::UpdateGroup { group, spec, .. }
+            if (before.group(group)).is_some_and(|it| it.spec.require != spec.require) =>
+        {
+            return &[Action::Drain];
+        }
+        _ => return &[],
     };
     match order {
         ShardOrder::Drain { .. } | ShardOrder::Move { .. } => &[Action::Drain],

@@ -199,6 +199,14 @@ fn undone(
             // The spec may have changed after the deadline was set.
             let specs = earlier.into_iter().chain([group]).map(|group| &group.spec);
             let longest = specs.map(|spec| match group.phase {
+                // docs/guides/access.md#approvals
+                Phase::Draining
+                    if spec.handover_overdue == quorate_types::OverduePolicy::Revoke
+                        && (state.approval_rule(quorate_types::Action::ForcedTransfer))
+                            .is_some() =>
+                {
+                    spec.handover_deadline_ms.max(1_000)
+                }
                 Phase::Draining => spec.handover_deadline_ms,
                 _ => spec.prepare_deadline_ms,
             });

@@ -84,6 +84,11 @@ impl Trust {
         history.keys().all(|it| self.0.contains_key(&it))
     }
 
+    /// Whether a checkpoint is intact as far as one can tell, and of a key that is not known.
+    pub(super) fn lacks_key_of(&self, note: &str) -> bool {
+        Checkpoint::parse(note).is_ok_and(|it| it.names_other_key(note, self.0.keys()))
+    }
+
     /// Who signed a checkpoint.
     pub(super) fn signer(&self, note: &str) -> Result<TrustedKey, Failure> {
         let checkpoint = parse_checkpoint(note)?;

@@ -9,7 +9,7 @@ use quorate_text::Message;
 use quorate_types::WallTime;
 
 use super::Line;
-use super::query::{CLOCK_SKEW_MS, print, read_lines};
+use super::query::{CLOCK_SKEW_MS, print, read_lines, read_server_lines, turns_log};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::output::{self, Format};
@@ -18,31 +18,35 @@ use crate::output::{self, Format};
 enum Coverage {
     /// It was off.
     None,
-    /// Only those that began or ended in it: its beginning has expired, or did not list the leaders.
-    Changes,
+    /// Only those that began or ended from this item on: the log's beginning has expired, or did
+    /// not list the leaders.
+    Changes(u64),
     /// All, from the item with this number on.
     All(u64),
 }
 
 async fn coverage(client: &Client, range: Range<u64>, at: WallTime) -> anyhow::Result<Coverage> {
-    let (mut coverage, mut is_restored) = (Coverage::Changes, false);
+    let (mut coverage, mut is_restored) = (Coverage::Changes(range.start), false);
     let follow = |line: Line| {
-        match line.facts.change {
+        match (&line.facts.change, turns_log(&line)) {
             _ if line.at_ms > at.0 => {}
             // It has no time, so it counts from the first election after it.
-            Some(Message::Restored { .. }) => is_restored = true,
-            Some(Message::Record { is_on: true }) => {
-                (coverage, is_restored) = (Coverage::All(line.number), false);
-            }
-            Some(Message::Record { is_on: false }) => {
-                (coverage, is_restored) = (Coverage::None, false);
+            (Some(Message::Restored { .. }), _) => is_restored = true,
+            (data, Some(is_on)) => {
+                is_restored = false;
+                coverage = match (is_on, data) {
+                    (false, _) => Coverage::None,
+                    (true, Some(_)) => Coverage::All(line.number),
+                    // Feature level 2 did not list the leaders.
+                    (true, None) => Coverage::Changes(line.number),
+                };
             }
             _ if std::mem::take(&mut is_restored) => coverage = Coverage::All(0),
             _ => {}
         }
         Ok(())
     };
-    read_lines(client, range, Some(&Subject::Servers), follow).await?;
+    read_server_lines(client, range, follow).await?;
     Ok(coverage)
 }
 
@@ -64,9 +68,9 @@ pub(super) async fn covered_from(
     if at.0 > super::now().0 + CLOCK_SKEW_MS {
         return Err(unknown("that time is in the future"));
     }
-    match coverage(client, range.clone(), at).await? {
+    match coverage(client, range, at).await? {
         Coverage::None => Err(unknown("it was off")),
-        Coverage::Changes => Ok((range.start, false)),
+        Coverage::Changes(from) => Ok((from, false)),
         Coverage::All(from) => Ok((from, true)),
     }
 }
@@ -92,7 +96,9 @@ pub(super) async fn show(
     }
     let is_group = matches!(about, Some(Subject::Group(_)));
     if !is_group && !has_all {
-        output::note("note: tenures that began before the first item are not shown");
+        output::note(
+            "note: tenures that began before the first item, or while the log was off, are not shown",
+        );
     }
     let is_open = |line: &Line| line.facts.token.is_some();
     newest

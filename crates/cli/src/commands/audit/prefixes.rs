@@ -5,10 +5,38 @@ use std::ops::{Range, RangeInclusive};
 
 use quorate_client::Client;
 use quorate_text::Message;
+use quorate_types::NAME_BYTES_MAX;
 
 use super::Line;
-use super::query::read_lines;
+use super::query::{read_lines, turns_log};
 use crate::output;
+
+/// A line that may begin or end the recording of the key.
+struct Switch<'a> {
+    line: Line,
+    /// The prefix, and whether it is recorded afterwards. `None` if the whole log is turned off.
+    setting: Option<(&'a str, bool)>,
+}
+
+/// The prefix of `key` that a line is about, and whether it is recorded afterwards.
+fn setting_of<'a>(line: &Line, key: &'a [u8]) -> Option<(&'a str, bool)> {
+    let text = key.utf8_chunks().next().map_or("", |it| it.valid());
+    match &line.facts.change {
+        Some(Message::RecordKeys { prefix, is_on }) => {
+            (text.starts_with(prefix)).then(|| (&text[..prefix.len()], *is_on))
+        }
+        None if line.facts.kind == "ordered" => {
+            // Feature level 2 stored a sentence, so try each prefix.
+            let prefixes = (0..=NAME_BYTES_MAX).filter_map(|end| text.get(..end));
+            let mut settings = prefixes.flat_map(|it| [(it, false), (it, true)]);
+            settings.find(|&(prefix, is_on)| {
+                let prefix = prefix.to_owned();
+                line.facts.orders(&Message::RecordKeys { prefix, is_on })
+            })
+        }
+        _ => None,
+    }
+}
 
 /// Names the gaps within `times`. Returns whether the key was recorded at their end, and since
 /// which item. `current` has the prefixes that are recorded at the end of the log.
@@ -19,13 +47,11 @@ pub(super) async fn note_gaps(
     current: &[String],
     times: &RangeInclusive<u64>,
 ) -> anyhow::Result<(u64, bool)> {
-    let covers = |prefix: &String| key.starts_with(prefix.as_bytes());
     let mut changes = Vec::new();
     let keep = |line: Line| {
-        match &line.facts.change {
-            Some(Message::RecordKeys { prefix, .. }) if covers(prefix) => changes.push(line),
-            Some(Message::Record { is_on: false }) => changes.push(line),
-            _ => {}
+        let setting = setting_of(&line, key);
+        if setting.is_some() || turns_log(&line) == Some(false) {
+            changes.push(Switch { line, setting });
         }
         Ok(())
     };
@@ -33,26 +59,25 @@ pub(super) async fn note_gaps(
     read_lines(client, range, None, keep).await?;
     // Prefixes may have changed before the first item, or while the log was off. Only one that
     // nothing has touched since is known from `current`.
-    let unchanged_after = |later: &[Line]| -> BTreeSet<&String> {
-        let spares = |line: &Line, of: &String| matches!(&line.facts.change, Some(Message::RecordKeys { prefix, .. }) if prefix != of);
-        current
-            .iter()
-            .filter(|it| covers(it) && later.iter().all(|line| spares(line, it)))
+    let unchanged_after = |later: &[Switch<'_>]| -> BTreeSet<&str> {
+        let is_untouched = |prefix: &&str| {
+            (later.iter()).all(|it| it.setting.is_some_and(|(other, _)| other != *prefix))
+        };
+        (current.iter().map(String::as_str))
+            .filter(|it| key.starts_with(it.as_bytes()))
+            .filter(is_untouched)
             .collect()
     };
     let (mut recorded, mut since) = (unchanged_after(&changes), 0);
-    for (next, line) in (1..)
+    for (next, Switch { line, setting }) in (1..)
         .zip(&changes)
-        .filter(|(_, it)| it.at_ms <= *times.end())
+        .filter(|(_, it)| it.line.at_ms <= *times.end())
     {
         let had_gap = recorded.is_empty();
-        match &line.facts.change {
-            Some(Message::RecordKeys {
-                prefix,
-                is_on: true,
-            }) => recorded.extend([prefix]),
-            Some(Message::RecordKeys { prefix, .. }) => recorded.retain(|it| *it != prefix),
-            _ => recorded = unchanged_after(&changes[next..]),
+        match *setting {
+            Some((prefix, true)) => recorded.extend([prefix]),
+            Some((prefix, false)) => recorded.retain(|it| *it != prefix),
+            None => recorded = unchanged_after(&changes[next..]),
         }
         if had_gap != recorded.is_empty() {
             since = line.number;

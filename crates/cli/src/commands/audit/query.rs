@@ -69,6 +69,35 @@ pub(super) async fn read_lines(
     .await
 }
 
+/// Reads the lines about the servers, which include each time that the log was turned on or off.
+pub(super) async fn read_server_lines(
+    client: &Client,
+    mut range: Range<u64>,
+    mut each: impl FnMut(Line) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    // At feature level 2 those orders have no subject, so read everything until level 3 shows.
+    let (mut has_data, mut count) = (false, 1);
+    while !has_data && !range.is_empty() {
+        let end = range.end.min(range.start + count);
+        let sift = |line: Line| {
+            has_data |= line.facts.change.is_some();
+            match line.is_about(&Subject::Servers) || turns_log(&line).is_some() {
+                true => each(line),
+                false => Ok(()),
+            }
+        };
+        read_lines(client, range.start..end, None, sift).await?;
+        (range.start, count) = (end, u64::from(PAGE));
+    }
+    read_lines(client, range, Some(&Subject::Servers), each).await
+}
+
+/// Whether the log is on after this line, if it turns the log on or off.
+pub(super) fn turns_log(line: &Line) -> Option<bool> {
+    let orders = |is_on: &bool| line.facts.orders(&Message::Record { is_on: *is_on });
+    [false, true].into_iter().find(orders)
+}
+
 /// The number of the first item that may be as new as a time.
 async fn first_since(
     client: &Client,
@@ -135,8 +164,7 @@ async fn note_gaps(
         }
     };
     let follow = |line: Line| {
-        let is_first =
-            line.number == 0 && line.facts.change == Some(Message::Record { is_on: true });
+        let is_first = line.number == 0 && turns_log(&line) == Some(true);
         if is_first
             && [*times.start(), *times.end()]
                 .iter()
@@ -145,14 +173,11 @@ async fn note_gaps(
             output::note(format!("note: the audit log begins later: {}", line.text()));
         }
         note(gap.take(), line.at_ms);
-        gap = matches!(
-            line.facts.change,
-            Some(Message::Restored { .. } | Message::Record { is_on: false })
-        )
-        .then_some(line);
+        let is_restore = matches!(line.facts.change, Some(Message::Restored { .. }));
+        gap = (is_restore || turns_log(&line) == Some(false)).then_some(line);
         Ok(())
     };
-    read_lines(client, range, Some(&Subject::Servers), follow).await?;
+    read_server_lines(client, range, follow).await?;
     note(gap, u64::MAX);
     Ok(())
 }

@@ -4,16 +4,17 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use quorate_client::Client;
 use quorate_record::{Checkpoint, Frontier, Hash, has_item, hash_of};
 use serde_json::json;
 
 use super::export::{Head, ItemLine, begin_at, extent};
 use super::keys::{Trust, decode_history, parse_checkpoint};
-use super::query::read_range;
+use super::query::{read_lines, read_range, summary};
 use super::witness::continuation;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
-use crate::input;
+use crate::{input, output};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct VerifyArgs {
@@ -70,6 +71,17 @@ fn read_item(at: usize, line: &str) -> Result<(u64, Hash), Failure> {
         ))),
         Err(error) => Err(changed(format!("line {at}: {error}"))),
     }
+}
+
+/// Whether the first items have any of feature level 3, from which on all keys are kept.
+async fn has_level_3_items(client: &Client, size: u64) -> anyhow::Result<bool> {
+    let (from, mut has_data) = (summary(client).await?.complete_from, false);
+    let look = |line: super::Line| {
+        has_data |= line.facts.change.is_some();
+        Ok(())
+    };
+    read_lines(client, from..size, None, look).await?;
+    Ok(has_data)
 }
 
 /// What a checkpoint was found to prove.
@@ -233,18 +245,19 @@ impl VerifyArgs {
             Ok(key) if key.is_retired => Ok(format!("server {} with a RETIRED key", key.member)),
             Ok(key) => Ok(format!("server {}", key.member)),
             // Its key may have gone before the history began. Then the cluster vouches for the items.
-            Err(unknown) if history.is_none() && self.keys.is_none() => {
-                let (current, is_continued) =
-                    continuation(&context.client()?, Some(&parse_checkpoint(note)?)).await?;
-                let key = trust
-                    .signer(&current)
-                    .ok()
-                    .filter(|_| is_continued)
-                    .ok_or(unknown)?;
-                Ok(format!(
-                    "server {}, in place of the file's unknown signer,",
-                    key.member
-                ))
+            Err(unknown)
+                if history.is_none() && self.keys.is_none() && trust.lacks_key_of(note) =>
+            {
+                let (client, checkpoint) = (context.client()?, parse_checkpoint(note)?);
+                let (current, is_continued) = continuation(&client, Some(&checkpoint)).await?;
+                let is_old = is_continued && !has_level_3_items(&client, checkpoint.size).await?;
+                let key = trust.signer(&current).ok().filter(|_| is_old);
+                let member = key.ok_or(unknown)?.member;
+                output::note(format!(
+                    "note: the file's own signature cannot be checked, because its key is gone; \
+                     server {member} has proven the items instead"
+                ));
+                Ok(format!("server {member}"))
             }
             Err(unknown) => Err(unknown.into()),
         }
