@@ -45,6 +45,8 @@ pub struct Status {
     pub laggard: Option<Laggard>,
     /// At a serving leader: why it makes no plans.
     pub planner_fault: Option<PlannerFault>,
+    /// Whether the last comparison found a server with another state.
+    pub state_differs: bool,
 }
 
 impl Status {
@@ -67,6 +69,7 @@ impl Status {
             progress: replica.consensus.progress(),
             kept: replica.consensus.kept(),
             laggard: replica.consensus.laggard(),
+            state_differs: replica.compared().differs.is_some(),
             planner_fault: serving
                 .and_then(|serving| serving.planning.fault(replica.last_step, &replica.state)),
         }

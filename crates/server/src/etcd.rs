@@ -54,6 +54,7 @@ use crate::publish::Version;
 
 pub(crate) use auth::draw_token_key;
 pub(crate) use caller::{Caller, catch_up, shows_token, user_of_token};
+pub(crate) use compaction::COUNT_INTERVAL;
 pub(crate) use compaction::compact_forever;
 pub(crate) use errors::{
     behind, not_served, of_auth as refused_by_auth, of_refusal, of_refused_stream,
@@ -219,13 +220,6 @@ impl Etcd {
             Answer::Unknown => Err(errors::timed_out()),
             other => unreachable!("a read was answered with {other:?}"),
         }
-    }
-
-    /// A version that includes everything committed when the call arrived. The index may be known a
-    /// moment before that version is published.
-    pub(crate) async fn newest(&self) -> Result<Arc<Version>, Status> {
-        let index = self.read_index().await?;
-        Ok(self.api.publisher.reached(index, Revision::ZERO).await)
     }
 
     /// The newest revision, for answers that concern no version in particular.

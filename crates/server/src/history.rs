@@ -22,7 +22,8 @@ pub use self::report::{
 };
 use crate::api::ApiState;
 use crate::clock;
-use crate::config::ServerConfig;
+use crate::config::{AutoCompaction, ServerConfig};
+use crate::publish::Version;
 
 const FILE: &str = "history.json";
 const HOUR_MS: u64 = 3_600_000;
@@ -36,8 +37,8 @@ const LOG_ENDS: usize = 4;
 pub(crate) struct History {
     path: PathBuf,
     cluster: ClusterId,
-    quota_bytes: Option<u64>,
-    compacts: bool,
+    pub(crate) quota_bytes: Option<u64>,
+    compaction: AutoCompaction,
     events: Mutex<Events>,
     /// By the second since the start.
     samples: Mutex<Vec<(u64, Sample)>>,
@@ -95,7 +96,7 @@ impl History {
             path,
             cluster,
             quota_bytes: config.key_space.quota_bytes,
-            compacts: config.key_space.auto_compaction != crate::config::AutoCompaction::Off,
+            compaction: config.key_space.auto_compaction,
             events: Mutex::new(events.unwrap_or_default()),
             samples: Mutex::default(),
             syncs: Mutex::new([(0, Vec::new())].into()),
@@ -135,9 +136,11 @@ impl History {
             .unwrap_or_default()
     }
 
-    /// The wall time of a moment in cluster time, if this server has seen any entry.
-    pub(crate) fn unix_ms(&self, at: ClusterTime) -> Option<u64> {
-        lock(&self.events).dates.unix_ms(at)
+    /// The wall time of a moment in cluster time, no later than `now_ms`.
+    pub(crate) fn unix_ms(&self, version: &Version, at: ClusterTime, now_ms: u64) -> u64 {
+        let estimate = || now_ms.saturating_sub(version.cluster_time_now().ms_since(at));
+        let noted = lock(&self.events).dates.unix_ms(at);
+        noted.unwrap_or_else(estimate).min(now_ms)
     }
 
     /// Two confirmed keep-alives of one stream were so far apart.

@@ -78,6 +78,8 @@ pub(crate) struct Metrics {
     pub(crate) log_syncs: Counter,
     pub(crate) scrubbed_bytes: Counter,
     pub(crate) scrub_damaged: Counter,
+    /// When that counter last rose. Counters cannot be read, and `quorate status` names damage too.
+    pub(crate) scrub_damaged_at: arc_swap::ArcSwapOption<std::time::Instant>,
     pub(crate) scrub_repaired: Counter,
     pub(crate) snapshots_saved: Counter,
     pub(crate) snapshots_installed: Counter,
@@ -382,6 +384,7 @@ impl Metrics {
                 "quorate_scrub_read_bytes_total",
                 "Bytes of log and snapshots read to look for damage.",
             ),
+            scrub_damaged_at: arc_swap::ArcSwapOption::empty(),
             scrub_damaged: counter(
                 "quorate_scrub_damaged_total",
                 "How often the log or a snapshot was found damaged on disk while the server ran.",

@@ -13,7 +13,7 @@ use crate::tls::{Port, Ports};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// Warn this long before a certificate expires: enough time to renew it on working days.
-const EXPIRY_NEAR: Duration = Duration::from_secs(14 * 24 * 3_600);
+pub(crate) const EXPIRY_NEAR: Duration = Duration::from_secs(14 * 24 * 3_600);
 const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
 /// Runs until the task is dropped; `asked` triggers a round at once.

@@ -13,12 +13,14 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::context::Context;
+use crate::exit::Failure;
 use crate::output::{self, Format, Table};
 
 /// Fewer events of a kind may be chance.
 const EVENTS_MIN: usize = 3;
 /// With a shorter history, the absence of advice says little.
 const OBSERVED_S_MIN: u64 = 3_600;
+const CLOCK_SKEW_MS_MAX: u64 = 60_000;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AdviseArgs {
@@ -82,6 +84,22 @@ fn failovers(reports: &[Report]) -> BTreeMap<Cause, Failovers> {
     sums
 }
 
+/// Histories are merged by their times, so with skewed clocks events count twice.
+fn clock_skew(reports: &[Report]) -> Option<String> {
+    let now = || {
+        reports
+            .iter()
+            .filter_map(|it| Some(it.samples.last()?.at_ms))
+    };
+    let skew_ms = now().max()? - now().min()?;
+    (skew_ms > CLOCK_SKEW_MS_MAX).then(|| {
+        format!(
+            "clocks that agree: the servers' differ by {}, so counts and times are wrong",
+            time(skew_ms)
+        )
+    })
+}
+
 impl AdviseArgs {
     /// The servers' histories, and why others are missing.
     async fn gather(&self, context: &Context) -> anyhow::Result<(Vec<Report>, Vec<String>)> {
@@ -113,7 +131,11 @@ impl AdviseArgs {
     }
 
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        let Some(asked_ms) = super::audit::now().0.checked_sub(self.since.0) else {
+            return Err(Failure::usage("--since is in the future").into());
+        };
         let (reports, mut missing) = self.gather(context).await?;
+        missing.extend(clock_skew(&reports));
         let (mut advice, mut ttl_ms_min) = (Vec::new(), None);
         match context.client()?.list_nodes().await {
             Ok(list) => {
@@ -136,6 +158,8 @@ impl AdviseArgs {
         }
         advice.extend(growth::advise(&reports));
         let observed_s = reports.iter().map(observed_s).max().unwrap_or(0);
+        // The servers report whole hours.
+        let observed_s = observed_s.min(asked_ms / 1_000);
         let findings = Findings {
             observed_s,
             has_enough_data: observed_s >= OBSERVED_S_MIN && missing.is_empty(),

@@ -187,6 +187,17 @@ fn a_leader_that_pauses_needs_a_longer_election_timeout() {
 }
 
 #[test]
+fn a_very_short_election_timeout_is_found_too() {
+    let flags =
+        "--heartbeat-min-ms 20 --heartbeat-max-ms 20 --detection-min-ms 60 --detection-max-ms 60";
+    let mut cluster = Cluster::start_with(&Vec::from_iter(flags.split(' ')));
+    eventually("advice", || {
+        pause(cluster.server(leader(&cluster).0), 90);
+        command(&cluster, "election_timeout_too_short")
+    });
+}
+
+#[test]
 fn two_voters_in_one_zone_get_advice_and_a_healthy_cluster_none() {
     let cluster = Cluster::start();
     let _node = node(&cluster, "n1", "10s");
@@ -196,6 +207,9 @@ fn two_voters_in_one_zone_get_advice_and_a_healthy_cluster_none() {
     }
     assert!(run(&cluster, "advise").contains("servers of region a, the others have no quorum"));
     run(&cluster, "member update 2 --region c");
+    run(&cluster, "member shape 3/1 --yes");
+    assert_eq!(advised(&cluster, "zone_breaks_quorum"), "majority");
+    run(&cluster, "member shape majority --yes");
     eventually("no advice", || advice(&cluster).is_empty().then_some(()));
     assert!(run(&cluster, "advise").contains("too little data"));
 }

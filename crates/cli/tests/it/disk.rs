@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::harness::{Cluster, Process, eventually, quorate, run};
+use crate::harness::{Cluster, Process, eventually, get, quorate, run};
 
 /// A mounted tmpfs, unmounted when dropped.
 struct Small<'a>(&'a Path);
@@ -140,20 +140,6 @@ impl Drop for Freezable<'_> {
     }
 }
 
-/// The answer of a server's client port to a plain HTTP request.
-fn get(endpoint: &str, path: &str) -> String {
-    let address = endpoint.trim_start_matches("http://");
-    let mut stream = TcpStream::connect(address).unwrap();
-    write!(
-        stream,
-        "GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n"
-    )
-    .unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_stands_still_hands_over_and_says_so() {
     let mut cluster = Cluster::prepare();
@@ -244,7 +230,7 @@ async fn a_leader_whose_disk_stands_still_hands_over_and_says_so() {
 }
 
 #[test]
-fn a_server_that_lags_does_not_tell_an_agent_that_it_has_no_orders() {
+fn a_server_that_lags_sends_agents_and_holders_of_new_leases_elsewhere() {
     let mut cluster = Cluster::prepare();
     let [place, image, file] =
         ["frozen", "image", "agent.toml"].map(|it| cluster.directory().join(it));
@@ -277,4 +263,14 @@ fn a_server_that_lags_does_not_tell_an_agent_that_it_has_no_orders() {
         let agents = ask(&["op", "agents"]);
         (agents.code == 0 && !agents.out.contains("n1")).then_some(())
     });
+
+    ask(&["lease", "grant", "1h", "--id", "7"]).ok();
+    let address = cluster.endpoint(0).replace("http://", "");
+    let mut stream = TcpStream::connect(address).unwrap();
+    let (patience, mut answer) = (Duration::from_secs(30), String::new());
+    stream.set_read_timeout(Some(patience)).unwrap();
+    let request = "POST /v3/lease/keepalive HTTP/1.0\r\nContent-Length: 8\r\n\r\n{\"ID\":7}";
+    stream.write_all(request.as_bytes()).unwrap();
+    stream.read_to_string(&mut answer).unwrap();
+    assert!(answer.contains("waiting for the applied index"), "{answer}");
 }

@@ -363,3 +363,18 @@ impl Cluster {
         usize::try_from(leader.0 - 1).expect("small")
     }
 }
+
+/// The answer of a server's client port to a plain HTTP request.
+pub(crate) fn get(endpoint: &str, path: &str) -> String {
+    use std::io::{Read as _, Write as _};
+    let address = endpoint.trim_start_matches("http://");
+    let mut stream = std::net::TcpStream::connect(address).unwrap();
+    write!(
+        stream,
+        "GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n"
+    )
+    .unwrap();
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).unwrap();
+    answer
+}

@@ -231,6 +231,10 @@ fn priority_decides_and_a_pause_holds_it_back() {
     eventually("it is paused", || {
         (0..3).all(|n| check(n).contains("paused")).then_some(())
     });
+    eventually("the console says so", || {
+        let overview = crate::harness::get(&set.cluster.endpoint(0), "/api/v1/overview");
+        overview.contains("database_paused").then_some(())
+    });
     set.run(&["switch", "db"]).fails(1, "is paused");
     let primary = set.nodes[0].redis.as_ref().unwrap();
     primary.signal(Signal::STOP);

@@ -5,10 +5,15 @@ use quorate_types::{Action, Cause, ClusterTime, GroupName, NodeAdmission, NodeNa
 use quorate_wire::api;
 
 use super::convert;
+use crate::history::History;
 use crate::publish::Version;
 
 /// Explains who leads a group, or why nobody does.
-pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explanation> {
+pub(super) fn explain(
+    version: &Version,
+    dates: &History,
+    name: &GroupName,
+) -> Option<api::Explanation> {
     let state = &version.state;
     let group = state.group(name)?;
     let found = coord::Explanation {
@@ -83,12 +88,17 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
             cooldown_left_ms: cooldown.map_or(0, |cooldown| cooldown.until.ms_since(found.now)),
         });
     }
+    // Cluster time skips outages. Clients subtract these times, so they get a clock that does not.
+    let now_ms = crate::clock::wall().0;
+    let age_ms = |at| now_ms - dates.unix_ms(version, at, now_ms);
+    let ages = found.history.iter().map(|past| age_ms(past.granted_at));
+    let clock_ms = ages.fold(found.now.0, u64::max);
     let history = found.history.iter().rev().map(|past| api::PastTenure {
         number: past.number,
         token: past.token,
         node: past.node.clone(),
-        began_ms: past.granted_at.0,
-        ended_ms: past.ended_at.0,
+        began_ms: clock_ms.saturating_sub(age_ms(past.granted_at)),
+        ended_ms: clock_ms.saturating_sub(age_ms(past.ended_at)),
         cause: past.cause,
         revoked_for: past.revoked_for,
         fault_reports: past.reports.iter().cloned().collect(),
@@ -132,7 +142,7 @@ pub(super) fn explain(version: &Version, name: &GroupName) -> Option<api::Explan
             .chain(set)
             .collect(),
         history: history.collect(),
-        cluster_time_ms: found.now.0,
+        cluster_time_ms: clock_ms,
         fault_reports: reports.to_vec(),
         fault_reports_needed: tenure.and_then(|tenure| tenure.reports_needed),
     })

@@ -147,7 +147,8 @@ impl Api for ServerApi {
             .state
             .read(&caller, request.freshness, Action::View, name)
             .await?;
-        explain::explain(&version, &request.group).ok_or_else(|| no_group(&request.group))
+        explain::explain(&version, &self.state.history, &request.group)
+            .ok_or_else(|| no_group(&request.group))
     }
 
     async fn transfer_group(

@@ -1,5 +1,7 @@
 //! Problems that need an operator. `quorate status` prints each as a line.
 
+use std::time::Duration;
+
 use quorate_consensus::Role;
 use quorate_coord::{Overload, ShardHealth};
 use quorate_replica::{PlannerFault, Status};
@@ -8,11 +10,23 @@ use quorate_wire::api::Warning;
 
 use crate::operation_watch::OperationHealth;
 use crate::publish::Version;
+use crate::upkeep;
+use crate::witness::too_far_behind;
+
+/// How long damage on the disk is named, even if it was repaired.
+const DAMAGE_SHOWN: Duration = Duration::from_hours(24);
 
 /// The problems of this server.
 pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> {
     let no_traces = "it cannot export traces; its log says why";
+    let differs =
+        "its state differs from another server's; see docs/reference/server.md#states-that-differ";
+    let rots = "it has found damaged data on its disk, which may be failing; see docs/reference/server.md#rot";
+    let damaged_at = api.metrics.scrub_damaged_at.load_full();
     let warnings = [
+        (status.state_differs).then(|| Warning::new("state_differs", differs.to_owned())),
+        (damaged_at.filter(|it| it.elapsed() < DAMAGE_SHOWN))
+            .map(|_| Warning::new("disk_damaged", rots.to_owned())),
         status.planner_fault.map(of_planner),
         api.calls
             .admission
@@ -31,6 +45,28 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
             .then(|| Warning::new("trace_export_fails", no_traces.to_owned())),
     ];
     warnings.into_iter().flatten().collect()
+}
+
+/// Like [`of_server`], with the problems that `quorate status` takes from the status itself.
+pub(crate) fn for_console(api: &super::ApiState, status: &Status) -> Vec<Warning> {
+    let mut warnings = of_server(api, status);
+    for port in api.certificates.all() {
+        if let Some(left) = upkeep::left(port).filter(|it| *it < upkeep::EXPIRY_NEAR) {
+            let when = match left.as_secs() {
+                0 => "has expired".to_owned(),
+                seconds => format!("expires in {} days", seconds / (24 * 3_600)),
+            };
+            let message = format!("its {} certificate {when}: replace the file", port.name);
+            warnings.push(Warning::new("certificate_ends", message));
+        }
+    }
+    warnings.extend(too_far_behind(status.laggard).map(|it| {
+        let (entries, id) = (it.entries, it.id);
+        let message =
+            format!("witnesses keep {entries} entries for server {id}; see `quorate status`");
+        Warning::new("witnesses_keep_log", message)
+    }));
+    warnings
 }
 
 pub(super) fn of_alarms(version: &Version) -> impl Iterator<Item = Warning> {
@@ -167,8 +203,6 @@ fn of_audit_damage() -> Warning {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]

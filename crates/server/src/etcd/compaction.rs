@@ -15,7 +15,7 @@ use crate::clock;
 use crate::config::AutoCompaction;
 
 /// How often to compact by count.
-const COUNT_INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const COUNT_INTERVAL: Duration = Duration::from_secs(60);
 /// How often to compact by age, in each period.
 const SAMPLES: u32 = 10;
 const SAMPLE_INTERVAL_MIN: Duration = Duration::from_millis(100);

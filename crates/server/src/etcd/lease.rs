@@ -11,13 +11,14 @@ use futures_util::StreamExt;
 use quorate_coord::kv::{AuthStore, KvError};
 use quorate_coord::{Command, Reply, State};
 use quorate_replica::{Refusal, Request as Call, Response as Answer};
-use quorate_types::{SessionId, SessionKey};
+use quorate_types::{Revision, SessionId, SessionKey};
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::lease_server::Lease;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Caller, Etcd, convert, errors};
+use crate::publish::Version;
 
 /// etcd's limit for TTLs, in seconds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
@@ -26,6 +27,8 @@ const KEEP_ALIVES_TOGETHER: usize = 256;
 /// How long to wait until it is known whether a session ends, in steps of [`ENDING_STEP`].
 const ENDING_STEPS_MAX: usize = 100;
 const ENDING_STEP: Duration = Duration::from_millis(50);
+/// How long a keep-alive waits for this server to catch up; a tenth if it is known to lag.
+const CATCH_UP_MAX: Duration = Duration::from_millis(500);
 /// Attempts to find an id that is free.
 const DRAWS_MAX: usize = 8;
 
@@ -76,7 +79,21 @@ impl Etcd {
         if let Some(found) = renewable(&self.api.publisher.version().state, caller, id)? {
             return Ok(Some(found));
         }
-        renewable(&self.newest().await?.state, caller, id)
+        renewable(&self.newest_unless_lagging().await?.state, caller, id)
+    }
+
+    /// A version with everything that was committed when the call arrived. A server that lags sends
+    /// the client to another one instead, since all leases of the stream would expire meanwhile.
+    async fn newest_unless_lagging(&self) -> Result<Arc<Version>, Status> {
+        let index = self.read_index().await?;
+        let is_current = self.api.contact.check_lag(Duration::ZERO).is_ok();
+        let limit = if is_current {
+            CATCH_UP_MAX
+        } else {
+            CATCH_UP_MAX / 10
+        };
+        let reached = self.api.publisher.reached(index, Revision::ZERO);
+        (tokio::time::timeout(limit, reached).await).map_err(|_| errors::behind())
     }
 
     /// Keeps a lease alive and returns its TTL; 0 if there is no such lease.
@@ -96,7 +113,7 @@ impl Etcd {
                 Answer::KeptAlive { ttl_ms, .. } => return Ok(seconds(ttl_ms)),
                 // This server may lag, and show a lease that ended and whose id was granted again.
                 Answer::SessionGone { .. } => {
-                    let now = self.newest().await?;
+                    let now = self.newest_unless_lagging().await?;
                     let found = now.state.session(session.id);
                     if found.is_none_or(|found| found.key == session) {
                         return Ok(0);

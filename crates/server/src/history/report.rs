@@ -1,13 +1,15 @@
 //! The history as servers store and send it (docs/reference/http-api.md#history).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use quorate_types::{Action, Cause, NodeName, Principal, SessionId};
-use quorate_wire::api::ApiError;
+use quorate_wire::api::{ApiError, QuorumShape};
 use serde::{Deserialize, Serialize};
 
 use super::{HOUR_MS, lock};
 use crate::api::ApiState;
+use crate::config::AutoCompaction;
 
 /// What one server has seen. Times are Unix milliseconds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -23,6 +25,8 @@ pub struct Report {
     pub quota_bytes: Option<u64>,
     /// Whether it compacts the key space by itself.
     pub compacts: bool,
+    /// How long its history grows before automatic compaction levels it off, if that is known.
+    pub retention_ms: Option<u64>,
     /// Whether the quota's alarm refuses puts.
     pub is_full: bool,
     /// The limit of its cgroup.
@@ -37,6 +41,10 @@ pub struct Report {
     pub syncs: Vec<(u64, u64)>,
     /// The regions without which the servers have no quorum.
     pub vital_regions: BTreeSet<String>,
+    /// Whether the sizes of the quorums were chosen by an operator.
+    pub has_flexible_quorums: bool,
+    /// The most voters in one region, and the number of all voters.
+    pub region_voters: [usize; 2],
 }
 
 /// The part of a history that is saved.
@@ -221,7 +229,8 @@ impl ApiState {
             events,
             samples,
             quota_bytes: self.history.quota_bytes,
-            compacts: self.history.compacts,
+            compacts: self.history.compaction != AutoCompaction::Off,
+            retention_ms: self.retention().map(|it| it.as_millis() as u64),
             is_full: self
                 .publisher
                 .version()
@@ -234,7 +243,23 @@ impl ApiState {
             ttl_ms_min_safe: self.ttl_ms_min_safe,
             syncs: self.syncs_since(since_ms),
             vital_regions: self.vital_regions(),
+            has_flexible_quorums: matches!(
+                crate::api::shape_of(&self.membership.borrow().configuration),
+                QuorumShape::Flexible { .. }
+            ),
+            region_voters: self.region_voters(),
         })
+    }
+
+    fn retention(&self) -> Option<Duration> {
+        match self.history.compaction {
+            AutoCompaction::Off => None,
+            AutoCompaction::Period(period) => Some(period),
+            AutoCompaction::Revisions(kept) => {
+                let has_enough = self.publisher.version().state.kv().revision() > kept;
+                has_enough.then_some(crate::etcd::COUNT_INTERVAL)
+            }
+        }
     }
 
     fn syncs_since(&self, since_ms: u64) -> Buckets {
@@ -248,6 +273,16 @@ impl ApiState {
             now.1 = now.1.saturating_sub(then.1);
         }
         buckets
+    }
+
+    fn region_voters(&self) -> [usize; 2] {
+        let known = self.membership.borrow().clone();
+        let (voters, mut counts) = (known.configuration.voters(), BTreeMap::new());
+        for (_, member) in known.members().iter().filter(|it| voters.contains(it.0)) {
+            *counts.entry(&member.region).or_insert(0) += 1;
+        }
+        counts.retain(|region, _| !region.is_empty());
+        [counts.into_values().max().unwrap_or(0), voters.len()]
     }
 
     fn vital_regions(&self) -> BTreeSet<String> {

@@ -16,8 +16,8 @@ const SAMPLES_PER_DOUBLING: u64 = 32;
 const SAMPLE_AGE_S_MAX: u64 = 3 * 86_400;
 /// For how many minutes the histogram of syncs is remembered.
 const SYNC_MINUTES: usize = 60;
-/// How exactly a leader's pauses are measured.
-const TICK: Duration = Duration::from_millis(100);
+/// A leader's pauses are measured to this, or to half of a shorter election timeout.
+const TICK_MAX: Duration = Duration::from_millis(100);
 /// A pause explains an election of which the server learns within this time.
 const AFTERMATH: Duration = Duration::from_secs(1);
 
@@ -34,7 +34,7 @@ pub(super) async fn sample_forever(api: Arc<ApiState>) {
         sleep(Duration::from_secs(1)).await;
         lock(&api.history.events).this_hour().observed_s += 1;
         if let Some(status) = api.calls.status().await {
-            let has_warning = !crate::api::warnings::of_server(&api, &status).is_empty();
+            let has_warning = !crate::api::warnings::for_console(&api, &status).is_empty();
             api.peers
                 .own_trouble
                 .set(status.disk_stalled.is_some(), has_warning);
@@ -65,12 +65,12 @@ pub(super) async fn sample_forever(api: Arc<ApiState>) {
 }
 
 /// Waits until this server no longer leads. Returns its longest pause just before that.
-async fn lead(api: &ApiState) -> Duration {
+async fn lead(api: &ApiState, tick: Duration) -> Duration {
     let (mut pause, mut paused_at) = (Duration::ZERO, Instant::now());
     while api.role.borrow().role == Role::Leader {
         let before = Instant::now();
-        sleep(TICK).await;
-        let late = before.elapsed().saturating_sub(TICK);
+        sleep(tick).await;
+        let late = before.elapsed().saturating_sub(tick);
         if late > pause || paused_at.elapsed() > AFTERMATH {
             (pause, paused_at) = (late, Instant::now());
             let mut events = lock(&api.history.events);
@@ -83,8 +83,9 @@ async fn lead(api: &ApiState) -> Duration {
 
 pub(super) async fn follow_leadership(api: Arc<ApiState>) {
     let mut role = api.role.clone();
+    let tick = TICK_MAX.min(api.timing.detection_min / 2);
     while role.wait_for(|it| it.role == Role::Leader).await.is_ok() {
-        let (pause, lost_at) = (lead(&api).await, Instant::now());
+        let (pause, lost_at) = (lead(&api, tick).await, Instant::now());
         drop(role.wait_for(|it| it.leader.is_some()).await);
         let round_trips = api.peers.round_trips(std::time::Instant::now());
         let round_trip = round_trips
@@ -95,8 +96,8 @@ pub(super) async fn follow_leadership(api: Arc<ApiState>) {
         // A leader that is cut off steps down after a timeout. One that hands over knows the next.
         let silent = match lost_at.elapsed() {
             _ if role.borrow().leader == Some(api.own) => continue,
-            _ if pause >= TICK => pause + TICK,
-            unled if unled >= TICK + 4 * round_trip => unled + api.timing.detection_min,
+            _ if pause >= tick => pause + tick,
+            unled if unled >= tick + 4 * round_trip => unled + api.timing.detection_min,
             _ => continue,
         };
         let lost = LostElection {

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_replica::Input;
 use quorate_storage::{Damage, OsDisk, Scrub, StorageError};
@@ -84,6 +84,7 @@ impl Scrubber {
                 Err(damage) => {
                     damaged += 1;
                     self.metrics.scrub_damaged.increment(1);
+                    (self.metrics.scrub_damaged_at).store(Some(Arc::new(Instant::now())));
                     tracing::error!(damage = %ErrorChain(&damage), "found damaged data on the disk: repairing it; the disk may be failing");
                     self.repair(&damage);
                 }

@@ -44,7 +44,7 @@ fn variable(name: &str) -> Option<String> {
 }
 
 /// Rejects values that OpenTelemetry's SDK accepts silently. With them it would sample every call,
-/// loop without a pause, or drop every span.
+/// loop without a pause, drop every span, or send another encoding.
 fn check_variables() -> Result<(), String> {
     let samplers = ["always_on", "always_off", "traceidratio"];
     if let Ok(name) = std::env::var("OTEL_TRACES_SAMPLER")
@@ -54,6 +54,17 @@ fn check_variables() -> Result<(), String> {
         return Err(format!(
             "OTEL_TRACES_SAMPLER is {name:?}, not one of {samplers:?} with or without `parentbased_`"
         ));
+    }
+    let settings = [
+        ("PROTOCOL", ["http/protobuf", "grpc"]),
+        ("COMPRESSION", ["gzip", "none"]),
+    ];
+    for (setting, known) in settings {
+        for name in ["", "TRACES_"].map(|it| format!("OTEL_EXPORTER_OTLP_{it}{setting}")) {
+            if variable(&name).is_some_and(|it| !known.contains(&it.trim())) {
+                return Err(format!("{name} must be one of {known:?}"));
+            }
+        }
     }
     for name in [
         "OTEL_BSP_SCHEDULE_DELAY",

@@ -36,14 +36,27 @@ fn steady_rate(points: &[(u64, u64)]) -> Option<f64> {
         .filter(|it| *it > 0.0 && floors.len() == 4)
 }
 
+/// Under automatic compaction, a history grows for one retention after the load has risen, and then
+/// levels off. So growth counts only if it has outlasted that, or fills the rest before its end.
+fn outruns_compaction(report: &Report, span_ms: u64, left_ms: u64) -> bool {
+    match report.retention_ms {
+        Some(kept_ms) => span_ms >= 2 * kept_ms || span_ms + left_ms < kept_ms,
+        None => !report.compacts,
+    }
+}
+
 /// When a size reaches its limit, and the evidence.
 fn forecast(
-    samples: &[Sample],
+    report: &Report,
     bytes: fn(&Sample) -> u64,
     limit: u64,
     span_ms_min: u64,
 ) -> Option<(String, String)> {
-    let points: Vec<_> = samples.iter().map(|it| (it.at_ms, bytes(it))).collect();
+    let points: Vec<_> = report
+        .samples
+        .iter()
+        .map(|it| (it.at_ms, bytes(it)))
+        .collect();
     let &(now_ms, used) = points.last()?;
     let usage = format!("{} of {} are in use", size(used as f64), size(limit as f64));
     // Growth may have begun late in the samples. A rise that an earlier one exceeds is a sawtooth.
@@ -60,7 +73,8 @@ fn forecast(
                 size(rate * 3_600e3),
                 time(span_ms)
             );
-            (left_ms <= HORIZON_MS.min(span_ms as f64 * REACH)).then(|| {
+            let is_near = left_ms <= HORIZON_MS.min(span_ms as f64 * REACH);
+            (is_near && outruns_compaction(report, span_ms, left_ms as u64)).then(|| {
                 (
                     format!("runs out in about {}", time(left_ms as u64)),
                     evidence,
@@ -74,12 +88,7 @@ fn forecast(
 
 fn quota(report: &Report) -> Option<Advice> {
     let limit = report.quota_bytes?;
-    let found = forecast(
-        &report.samples,
-        |it| it.key_space_bytes,
-        limit,
-        QUOTA_SPAN_MS_MIN,
-    );
+    let found = forecast(report, |it| it.key_space_bytes, limit, QUOTA_SPAN_MS_MIN);
     let alarm = report
         .is_full
         .then(|| ("has run out".into(), "the alarm NOSPACE is on".into()));
@@ -110,7 +119,7 @@ fn quota(report: &Report) -> Option<Advice> {
 fn memory(report: &Report) -> Option<Advice> {
     let limit = report.memory_limit_bytes?;
     let (when, evidence) = forecast(
-        &report.samples,
+        report,
         |it| it.memory_bytes,
         limit / 100 * USABLE_PERCENT,
         MEMORY_SPAN_MS_MIN,
@@ -158,6 +167,25 @@ mod tests {
             ..Report::default()
         };
         memory(&report).map(|it| it.problem)
+    }
+
+    #[test]
+    fn a_history_that_compaction_will_level_off_does_not_run_out() {
+        for (retention_minutes, runs_out) in [(60, false), (10, true), (2_000, true)] {
+            let sample = |minute: u64| Sample {
+                at_ms: minute * 60_000,
+                key_space_bytes: minute << 20,
+                memory_bytes: 0,
+            };
+            let report = Report {
+                samples: (0..=30).map(sample).collect(),
+                quota_bytes: Some(1_000 << 20),
+                compacts: true,
+                retention_ms: Some(retention_minutes * 60_000),
+                ..Report::default()
+            };
+            assert_eq!(quota(&report).is_some(), runs_out, "{retention_minutes}");
+        }
     }
 
     #[test]

@@ -112,12 +112,31 @@ fn slow_disk(report: &Report) -> Option<Advice> {
 
 fn fragile_quorum(report: &Report) -> Option<Advice> {
     let regions = Vec::from_iter(report.vital_regions.iter().cloned());
+    let [in_one_region, voters] = report.region_voters;
+    // No placement helps against some sizes of quorums, so those come first.
+    let (effect, command) = match report.has_flexible_quorums {
+        true if 2 * in_one_region < voters => (
+            "with majorities in place of the flexible quorums, the cluster outlasts the loss of any one zone; commits may need more servers",
+            "quorate member shape majority",
+        ),
+        true => (
+            "it takes majorities in place of the flexible quorums, and then voters in three zones; ask again after this command",
+            "quorate member shape majority",
+        ),
+        false => (
+            "with fewer than half of the voters in each of three or more zones, the cluster outlasts the loss of any one",
+            "quorate member add NEW PEER_ADDRESS CLIENT_ADDRESS --region ZONE   # start it, then: quorate member replace OLD --with NEW",
+        ),
+    };
     (!regions.is_empty()).then(|| Advice {
         code: "zone_breaks_quorum",
         problem: "the loss of one zone stops the cluster".into(),
-        evidence: format!("without the servers of region {}, the others have no quorum", regions.join(" or ")),
-        effect: "with voters spread evenly over three zones, the cluster outlasts the loss of any one".into(),
-        command: "quorate member add NEW PEER_ADDRESS CLIENT_ADDRESS --region ZONE   # start it, then: quorate member replace OLD --with NEW".into(),
+        evidence: format!(
+            "without the servers of region {}, the others have no quorum",
+            regions.join(" or ")
+        ),
+        effect: effect.into(),
+        command: command.into(),
     })
 }
 

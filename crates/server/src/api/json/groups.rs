@@ -1,7 +1,7 @@
 //! Groups and nodes.
 
 use quorate_coord::Group;
-use quorate_types::{Action, Cause, ClusterTime, GroupName, Phase};
+use quorate_types::{Action, Cause, GroupName, Phase};
 use serde_json::{Value, json};
 
 use super::{Answer, Ask, parse};
@@ -69,22 +69,15 @@ impl Ask {
     pub(super) fn group(&self) -> Answer {
         let name = self.name(GroupName::new)?;
         self.allow(name.as_str())?;
-        let found = self
-            .version
-            .state
-            .group(&name)
-            .zip(explain::explain(&self.version, &name));
+        let found = self.version.state.group(&name).zip(explain::explain(
+            &self.version,
+            &self.api.history,
+            &name,
+        ));
         let (group, mut why) = found.ok_or_else(|| no_group(&name))?;
         why.contenders.truncate(CONTENDERS_MAX);
         let now_ms = crate::clock::wall().0;
-        let date = |at: ClusterTime| {
-            let age_ms = self.version.cluster_time_now().ms_since(at);
-            self.api
-                .history
-                .unix_ms(at)
-                .unwrap_or(now_ms.saturating_sub(age_ms))
-                .min(now_ms)
-        };
+        let date = |at| self.api.history.unix_ms(&self.version, at, now_ms);
         let past = group.history.iter().filter_map(|it| {
             let (began, cause) = (it.activated_at?, it.revoked_for.unwrap_or(it.cause));
             let ended_ms = date(it.ended_at);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use quorate_replica::Status;
-use quorate_types::{Phase, ReplicaId};
+use quorate_types::{GroupName, Phase, ReplicaId};
 use quorate_wire::api::{ServerMember, Warning};
 use serde_json::{Value, json};
 
@@ -15,6 +15,10 @@ use crate::api::{members, overload, shards, warnings};
 use crate::operation_watch::OperationHealth;
 
 const SILENCE_MAX: Duration = Duration::from_secs(2);
+/// As in the alert `QuorateKeySpaceFills`.
+const QUOTA_PERCENT_MAX: u64 = 80;
+/// `quorate redis pause` puts this among the preferred labels of a set's group.
+const PAUSED_LABEL: &str = "quorate/paused";
 
 impl Ask {
     /// A leader hears all members anyway. Any other server asks them.
@@ -160,8 +164,30 @@ impl Ask {
         (!names.is_empty()).then(|| Warning::new("nodes_unhealthy", message))
     }
 
+    fn paused_databases(&self) -> impl Iterator<Item = Warning> {
+        let state = &self.version.state;
+        let is_paused = |set: &&GroupName| {
+            let first = GroupName::new(&format!("{set}/0000")).ok();
+            let group = first.and_then(|it| state.group(&it));
+            group.is_some_and(|it| it.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL))
+                && shards::may_view_set(state, &self.caller, set)
+        };
+        let paused = state.shard_sets().map(|it| it.0).filter(is_paused);
+        paused.take(10).map(|set| {
+            let message = format!("set {set} is paused, so a primary that fails is not replaced; see `quorate redis status {set}`");
+            Warning::new("database_paused", message)
+        })
+    }
+
+    fn filling_key_space(&self) -> Option<Warning> {
+        let quota = self.api.history.quota_bytes?;
+        let percent = self.version.state.kv().size_bytes() / (quota / 100).max(1);
+        let message = format!("the key space has {percent} % of its quota; see `quorate advise`");
+        (percent >= QUOTA_PERCENT_MAX).then(|| Warning::new("key_space_fills", message))
+    }
+
     fn warnings(&self, status: &Status, operations: Option<OperationHealth>) -> Vec<Warning> {
-        let mut all = warnings::of_server(&self.api, status);
+        let mut all = warnings::for_console(&self.api, status);
         for warning in &mut all {
             warning.message = format!("server {}: {}", self.api.name, warning.message);
         }
@@ -178,6 +204,8 @@ impl Ask {
                 format!("node {} is being drained, and still leads", it.spec.name),
             )
         }));
+        all.extend(self.paused_databases());
+        all.extend(self.filling_key_space());
         all.extend(warnings::of_alarms(&self.version));
         all.extend(
             operations
