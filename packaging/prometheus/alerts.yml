@@ -22,6 +22,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} knows no leader, although other servers do."
+      - alert: QuoratePeerUnreachable
+        # Three connections to each other server that is up.
+        expr: quorate_peer_connections < on (job, cluster) group_left () 3 * (count by (job, cluster) (quorate_peer_connections) - 1)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach another server: see `quorate status`."
       - alert: QuorateLeaderChanges
         expr: max by (job, cluster) (increase(quorate_backbone_leader_changes_total[15m])) > 4
         labels: {severity: warning}

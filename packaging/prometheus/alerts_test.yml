@@ -4,6 +4,18 @@ evaluation_interval: 5s
 tests:
   - interval: 5s
     input_series:
+      - {series: 'quorate_peer_connections{job="quorate", instance="s1"}', values: "6x60"}
+      - {series: 'quorate_peer_connections{job="quorate", instance="s2"}', values: "4x60"}
+      - {series: 'quorate_peer_connections{job="quorate", instance="s3"}', values: "6x60"}
+    alert_rule_test:
+      - eval_time: 250s
+        alertname: QuoratePeerUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: s2}
+            exp_annotations:
+              summary: "s2 cannot reach another server: see `quorate status`."
+  - interval: 5s
+    input_series:
       - {series: 'up{job="quorate", instance="s1"}', values: "1x60"}
       - {series: 'quorate_backbone_has_leader{job="quorate", instance="s1"}', values: "1x11 0x48"}
       - {series: 'quorate_backbone_has_leader{job="quorate", instance="s2"}', values: "1x23 0x36"}

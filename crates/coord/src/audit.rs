@@ -359,7 +359,7 @@ impl State {
             let is_internal = envelope.request == RequestKey::Internal;
             let trace = Some(envelope.trace).filter(|_| is_internal);
             let found = self.take_noted(cx, None, cx.events.len());
-            self.add_items(servers(), trace.unwrap_or_default(), found, cx.events);
+            self.add_items(&servers(), trace.unwrap_or_default(), found, cx.events);
         }
         cx.notes = self.begin_notes(cx.events.len());
     }
@@ -403,8 +403,8 @@ impl State {
                 servers()
             }
         };
-        self.add_items(by, envelope.trace, found, cx.events);
-        self.add_items(servers(), TraceId::default(), unordered, cx.events);
+        self.add_items(&by, envelope.trace, found, cx.events);
+        self.add_items(&servers(), TraceId::default(), unordered, cx.events);
     }
 
     fn note_wall(&mut self, now: WallTime) {
@@ -436,7 +436,7 @@ impl State {
     }
 
     /// Adds as many items as the changes need.
-    fn add_items(&mut self, by: Principal, trace: TraceId, found: Noted, events: &mut Vec<Event>) {
+    fn add_items(&mut self, by: &Principal, trace: TraceId, found: Noted, events: &mut Vec<Event>) {
         let Noted {
             mut changes,
             mut moves,

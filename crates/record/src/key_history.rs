@@ -54,6 +54,13 @@ impl KeyHistory {
         self.0.iter().map(|it| it.key)
     }
 
+    /// Whether all its keys are trusted, each as that of the server that it names.
+    #[must_use]
+    pub fn is_within(&self, trusted: &BTreeMap<PublicKey, TrustedKey>) -> bool {
+        let member_of = |key| trusted.get(key).map(|it| it.member);
+        (self.0.iter()).all(|it| member_of(&it.key) == Some(it.member))
+    }
+
     /// The signed text. No other signed text begins like it.
     fn text(&self, count: u32) -> Option<String> {
         let entries = self.0.get(..count as usize)?.iter();

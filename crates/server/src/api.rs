@@ -30,6 +30,7 @@ mod explain;
 mod handlers;
 pub(crate) mod json;
 pub(crate) mod lag;
+pub(crate) mod links;
 mod members;
 mod node_stream;
 mod operations;

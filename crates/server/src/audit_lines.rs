@@ -10,6 +10,9 @@ use serde_json::json;
 
 pub use self::facts::Facts;
 
+const SHOWN_SUBJECTS_MAX: usize = 100;
+const SHOWN_BYTES_MAX: usize = 16 << 10;
+
 /// One change.
 #[derive(Debug, Serialize)]
 pub struct Line {
@@ -25,6 +28,9 @@ pub struct Line {
     on: Vec<Subject>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) trace: Option<String>,
+    /// Whether [`abridge`](Self::abridge) has left something out.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_abridged: bool,
     /// The change as data.
     #[serde(flatten)]
     pub facts: Facts,
@@ -116,6 +122,7 @@ fn lines_with(number: u64, item: &Item, show: fn(&Text) -> String) -> Result<Vec
         by: item.by.to_string(),
         what,
         on: Vec::new(),
+        is_abridged: false,
         trace: (item.trace.0 != 0).then(|| item.trace.to_string()),
     };
     let mut lines = Vec::new();
@@ -194,6 +201,19 @@ pub fn texts(number: u64, item: &Item) -> Result<Vec<String>, ItemError> {
 }
 
 impl Line {
+    /// Cuts a line about thousands of groups down to what a page can show.
+    pub(crate) fn abridge(mut self) -> Self {
+        self.is_abridged = self.on.len() > SHOWN_SUBJECTS_MAX || self.what.len() > SHOWN_BYTES_MAX;
+        if self.is_abridged {
+            self.on.truncate(SHOWN_SUBJECTS_MAX);
+            self.what
+                .truncate(self.what.floor_char_boundary(SHOWN_BYTES_MAX));
+            self.what += " (abridged: see `quorate audit all`)";
+            self.facts.change = None;
+        }
+        self
+    }
+
     /// Its time, its change, and who ordered that.
     #[must_use]
     pub fn text(&self) -> String {

@@ -36,6 +36,7 @@ mod upkeep;
 mod witness;
 
 pub use access::{CALLS, Needs};
+pub use api::links::{peer_unreachable, server_lags};
 pub use config::{ConfigError, ConfigFile, Joined, ServerConfig};
 pub use data::boot::{BootError, Whose, identity_in};
 pub use data::recover::{Dropped, Rescued};

@@ -17,6 +17,7 @@ use crate::exit::{Code, Failure};
 use crate::output::{self, Format, Table, or_dash};
 
 mod drain;
+mod margin;
 mod plan;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -354,7 +355,8 @@ struct Step {
 }
 
 fn preferred(regions: &[String]) -> String {
-    match regions {
+    let regions = Vec::from_iter(regions.iter().map(|it| quorate_text::printable(it)));
+    match &regions[..] {
         [] => "no region".to_owned(),
         [one] => format!("region {one}"),
         _ => format!("regions {}", regions.join(", then ")),

@@ -187,6 +187,14 @@ pub(super) async fn all_endpoints(context: &Context) -> anyhow::Result<Vec<Strin
         .collect())
 }
 
+/// The warnings of all members that answer.
+pub(super) async fn all_warnings(context: &Context) -> anyhow::Result<Vec<(ReplicaId, Warning)>> {
+    let asked = ask_all(context, true).await?.into_iter();
+    let answered = asked.filter_map(|it| Some((it.status?.id, it.warnings)));
+    let pairs = answered.flat_map(|(id, all)| all.into_iter().map(move |it| (id, it)));
+    Ok(pairs.collect())
+}
+
 /// Refuses to mix the answers of two clusters.
 fn refuse_two_clusters(asked: &[Asked]) -> anyhow::Result<()> {
     let answers = || {

@@ -227,4 +227,8 @@ fn gaps_that_began_at_level_2_are_named() {
     let _server = fixture.serve(3);
     let query = format!("audit group store/0000 --at {off}");
     fixture.run(&query).fails(3, "it was off");
+    // An order that changes nothing lists no leaders, so it does not show that nobody led.
+    let later = time_after(&["audit on"]);
+    let query = format!("audit group store/0000 --at {later}");
+    fixture.run(&query).fails(3, "does not cover");
 }

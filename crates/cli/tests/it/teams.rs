@@ -359,6 +359,13 @@ fn changes_of_the_servers_need_the_approvals_of_their_effect() {
         assert!(change.contains(shown), "{change}");
     }
     teams.run("ada", "member update s2 --priority 3").ok();
+    let stale = teams.run("ann", "approvals approve 1");
+    assert!(stale.err.contains("has changed since"), "{stale:?}");
+    teams
+        .run("ada", "member update s2 --region west")
+        .fails(4, "must approve it");
+    teams.run("ann", "approvals approve 3").ok();
+    teams.shows("member list", "west");
     let voter = teams.run("ada", "member add s4 127.0.0.1:9 127.0.0.1:10 --promote");
     voter.fails(4, "must approve it");
 }

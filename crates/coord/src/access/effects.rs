@@ -167,6 +167,9 @@ impl State {
                 ]
                 .concat()
             }
+            Command::AskForMembers { action, .. } => {
+                only_if(*action == Action::RemoveMember, Action::Reshape)
+            }
             Command::RevokeLease { .. } => {
                 only_if(self.ends_foreign_lease(envelope), Action::RevokeSession)
             }

@@ -6,8 +6,9 @@ use quorate_consensus::{Member, MemberChange, Standing};
 use quorate_coord as coord;
 use quorate_coord::{Command, Reply};
 use quorate_text::{Field, Message};
-use quorate_types::{Action, Principal, WallTime};
-use quorate_wire::api::{self, ApiError, Caller};
+use quorate_types::{Action, Principal, ReplicaId, WallTime};
+use quorate_wire::api::{self, ApiError, ApiErrorKind, Caller};
+use serde::{Deserialize, Serialize};
 
 use super::convert::unexpected;
 use super::{ApiState, PAGE_BYTES, members};
@@ -16,16 +17,28 @@ use crate::access::may_view;
 /// How long `quorate status` shows a change that was made without its approvals.
 const OVERRIDE_SHOWN_MS: u64 = 7 * 24 * 3_600_000;
 
-/// A member's region decides the quorums, and another address can cut the member off.
-fn action_of_update(state: &coord::State, old: &Member, new: &Member) -> Action {
-    let effects = [
-        (old.region != new.region).then_some(Action::Reshape),
-        (old.peer_address != new.peer_address).then_some(Action::RemoveMember),
-    ];
-    let rules = (effects.into_iter().flatten())
-        .filter(|_| state.has_planners())
-        .filter_map(|action| Some((state.approval_rule(action)?.approvals, action)));
-    rules.max().map_or(Action::ChangeMembers, |it| it.1)
+/// Another address can cut a member off, and its region decides the quorums.
+fn action_of_update(old: &Member, new: &Member) -> Action {
+    if old.peer_address != new.peer_address {
+        Action::RemoveMember
+    } else if old.region != new.region {
+        Action::Reshape
+    } else {
+        Action::ChangeMembers
+    }
+}
+
+/// A change of the members that waits for approvals.
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum Asked {
+    /// An update has all of the member's fields, so it must not undo what has changed since.
+    Update {
+        change: MemberChange,
+        id: ReplicaId,
+        old: Member,
+    },
+    Other(MemberChange),
 }
 
 impl ApiState {
@@ -50,7 +63,8 @@ impl ApiState {
                     fields: Field::changed(old, member),
                     omitted: 0,
                 };
-                (action_of_update(state, old, member), what.render())
+                let action = Some(action_of_update(old, member)).filter(|_| state.has_planners());
+                (action.unwrap_or(Action::ChangeMembers), what.render())
             }
             other => {
                 let adds_voter = match other {
@@ -73,11 +87,41 @@ impl ApiState {
     /// command is refused, and the change waits.
     pub(crate) fn ask_for_members(&self, change: &MemberChange) -> Command {
         let (action, what) = self.described(change);
+        let known = Arc::clone(&self.membership.borrow());
+        let asked = match *change {
+            MemberChange::Update { id, .. }
+                if action != Action::ChangeMembers
+                    && let Some(old) = known.members().get(&id) =>
+            {
+                let (change, old) = (change.clone(), old.clone());
+                Asked::Update { change, id, old }
+            }
+            _ => Asked::Other(change.clone()),
+        };
         Command::AskForMembers {
             action,
             what,
-            change: serde_json::to_string(change).expect("a change of the members has a JSON form"),
+            change: serde_json::to_string(&asked).expect("a change of the members has a JSON form"),
         }
+    }
+
+    /// Makes a change of the members that has its approvals.
+    async fn make_asked(&self, asked: &str) -> Result<(), ApiError> {
+        let change = match serde_json::from_str(asked) {
+            Ok(Asked::Update { change, id, old }) => {
+                // This server may lag behind another update.
+                self.version_at(api::Freshness::default()).await?;
+                if self.membership.borrow().members().get(&id) != Some(&old) {
+                    let why = format!("server {id} has changed since");
+                    return Err(ApiError::new(ApiErrorKind::MembershipRefused, why));
+                }
+                change
+            }
+            Ok(Asked::Other(change)) => change,
+            // A server of another release asked for it.
+            Err(_) => return Err(ApiError::invalid("this server does not know such a change")),
+        };
+        self.make_members(change, false).await.map(drop)
     }
 }
 
@@ -192,11 +236,7 @@ impl ApiState {
                 reply => return Err(unexpected(&reply)),
             };
         if let Some(change) = change {
-            let made = match serde_json::from_str(&change) {
-                Ok(change) => self.make_members(change, false).await.map(drop),
-                // An older server asked for it.
-                Err(_) => Err(ApiError::invalid("this server does not know such a change")),
-            };
+            let made = self.make_asked(&change).await;
             made.map_err(|mut error| {
                 error.message = format!(
                     "the change was approved, and then refused; ask for it again: {}",

@@ -44,7 +44,8 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
             .is_failing()
             .then(|| Warning::new("trace_export_fails", no_traces.to_owned())),
     ];
-    warnings.into_iter().flatten().collect()
+    let links = super::links::warnings(api, status);
+    warnings.into_iter().flatten().chain(links).collect()
 }
 
 /// Like [`of_server`], with the problems that `quorate status` takes from the status itself.

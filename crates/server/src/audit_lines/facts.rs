@@ -37,6 +37,18 @@ pub struct Facts {
 }
 
 impl Facts {
+    /// Whether it is an order with a sentence in place of data, as at feature level 2.
+    #[must_use]
+    pub fn is_of_level_2(&self) -> bool {
+        self.order.is_some() && self.change.is_none()
+    }
+
+    /// Whether it was recorded at feature level 3. A restore has data at any level.
+    #[must_use]
+    pub fn is_of_level_3(&self) -> bool {
+        (self.change.as_ref()).is_some_and(|it| !matches!(it, Message::Restored { .. }))
+    }
+
     /// Whether this is what was ordered. Unlike `change`, it works for items of feature level 2.
     #[must_use]
     pub fn orders(&self, message: &Message) -> bool {

@@ -34,7 +34,8 @@ pub(super) async fn sample_forever(api: Arc<ApiState>) {
         sleep(Duration::from_secs(1)).await;
         lock(&api.history.events).this_hour().observed_s += 1;
         if let Some(status) = api.calls.status().await {
-            let has_warning = !crate::api::warnings::for_console(&api, &status).is_empty();
+            let has_warning = status.leader.is_none()
+                || !crate::api::warnings::for_console(&api, &status).is_empty();
             api.peers
                 .own_trouble
                 .set(status.disk_stalled.is_some(), has_warning);

@@ -6,7 +6,7 @@
 //! at once.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_replica::Input;
 use quorate_types::ReplicaId;
@@ -38,6 +38,8 @@ pub(crate) struct Path {
 struct State {
     /// Whether the vital lane is connected.
     is_up: bool,
+    /// When it was first tried, or last lost.
+    lost_at: Option<Instant>,
     /// How often the vital lane has connected. Connections from before may be dead without knowing
     /// it.
     renewals: u64,
@@ -60,12 +62,22 @@ impl Path {
         Self {
             peer,
             inbox,
-            state: watch::Sender::new(State::default()),
+            state: watch::Sender::new(State {
+                lost_at: Some(Instant::now()),
+                ..State::default()
+            }),
             challenge: Notify::new(),
             probe: watch::Sender::new(None),
             round_trips: Recent::default(),
             trouble: Trouble::default(),
         }
+    }
+
+    /// For how long the vital lane has had no connection.
+    pub(crate) fn down_for(&self) -> Duration {
+        let state = self.state.borrow();
+        let lost_at = state.lost_at.filter(|_| !state.is_up);
+        lost_at.map_or(Duration::ZERO, |it| it.elapsed())
     }
 
     /// Whether the peer answers. A frozen one keeps its connection, so this asks it.
@@ -130,7 +142,11 @@ impl Path {
 
     /// The vital lane lost its connection.
     pub(super) fn lose(&self) {
-        self.state.send_modify(|state| state.is_up = false);
+        self.state.send_modify(|state| {
+            if std::mem::take(&mut state.is_up) {
+                state.lost_at = Some(Instant::now());
+            }
+        });
     }
 
     /// The peer refused a connection.

@@ -150,7 +150,11 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
         .iter()
         .map(|it| it.ttl_ms_min_safe.max(4 * it.detection_min_ms))
         .max()?;
-    let better = ttl_for((2 * late_ms).max(safe_ms)).max(TTL_MS_MIN);
+    // Pauses under an earlier, shorter TTL may be the reason for this one.
+    let pauses = merged(reports).iter().filter_map(pause_ms).max();
+    let near_misses = reports.iter().flat_map(|it| &it.events.late_keep_alives);
+    let paused_ms = near_misses.map(|it| it.gap_ms).chain(pauses).max();
+    let better = ttl_for((2 * late_ms).max(safe_ms).max(paused_ms.unwrap_or(0))).max(TTL_MS_MIN);
     let costly = expiries.iter().filter(|it| it.groups > 0).count();
     let is_needless = count >= KEEP_ALIVES_MIN
         // Keep-alives come from the agent, and do not show its database's slow commands.

@@ -81,7 +81,7 @@ impl Trust {
     /// Adds the keys for which trusted ones vouch. True if those are all of the history.
     pub(super) fn extend(&mut self, history: &KeyHistory) -> bool {
         history.extend_trust(&mut self.0);
-        history.keys().all(|it| self.0.contains_key(&it))
+        history.is_within(&self.0)
     }
 
     /// Whether a checkpoint is intact as far as one can tell, and of a key that is not known.

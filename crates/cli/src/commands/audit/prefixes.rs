@@ -25,7 +25,7 @@ fn setting_of<'a>(line: &Line, key: &'a [u8]) -> Option<(&'a str, bool)> {
         Some(Message::RecordKeys { prefix, is_on }) => {
             (text.starts_with(prefix)).then(|| (&text[..prefix.len()], *is_on))
         }
-        None if line.facts.kind == "ordered" => {
+        None if line.facts.is_of_level_2() => {
             // Feature level 2 stored a sentence, so try each prefix.
             let prefixes = (0..=NAME_BYTES_MAX).filter_map(|end| text.get(..end));
             let mut settings = prefixes.flat_map(|it| [(it, false), (it, true)]);

@@ -80,8 +80,9 @@ pub(super) async fn read_server_lines(
     while !has_data && !range.is_empty() {
         let end = range.end.min(range.start + count);
         let sift = |line: Line| {
-            has_data |= line.facts.change.is_some();
-            match line.is_about(&Subject::Servers) || turns_log(&line).is_some() {
+            has_data |= line.facts.is_of_level_3();
+            let is_old_switch = line.facts.is_of_level_2() && turns_log(&line).is_some();
+            match line.is_about(&Subject::Servers) || is_old_switch {
                 true => each(line),
                 false => Ok(()),
             }

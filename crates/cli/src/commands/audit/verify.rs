@@ -73,15 +73,16 @@ fn read_item(at: usize, line: &str) -> Result<(u64, Hash), Failure> {
     }
 }
 
-/// Whether the first items have any of feature level 3, from which on all keys are kept.
-async fn has_level_3_items(client: &Client, size: u64) -> anyhow::Result<bool> {
-    let (from, mut has_data) = (summary(client).await?.complete_from, false);
+/// Whether the log's first items are from before feature level 3, from which on all keys are kept.
+async fn is_of_level_2(client: &Client, size: u64) -> anyhow::Result<bool> {
+    let (from, mut is_old, mut is_new) = (summary(client).await?.complete_from, false, false);
     let look = |line: super::Line| {
-        has_data |= line.facts.change.is_some();
+        is_old |= line.facts.is_of_level_2();
+        is_new |= line.facts.is_of_level_3();
         Ok(())
     };
     read_lines(client, from..size, None, look).await?;
-    Ok(has_data)
+    Ok(is_old && !is_new)
 }
 
 /// What a checkpoint was found to prove.
@@ -250,7 +251,7 @@ impl VerifyArgs {
             {
                 let (client, checkpoint) = (context.client()?, parse_checkpoint(note)?);
                 let (current, is_continued) = continuation(&client, Some(&checkpoint)).await?;
-                let is_old = is_continued && !has_level_3_items(&client, checkpoint.size).await?;
+                let is_old = is_continued && is_of_level_2(&client, checkpoint.size).await?;
                 let key = trust.signer(&current).ok().filter(|_| is_old);
                 let member = key.ok_or(unknown)?.member;
                 output::note(format!(

@@ -7,9 +7,10 @@ use quorate_client::api::{MemberChange, ServerStatus};
 use quorate_client::{ApiErrorKind, Client, Error, ReplicaId};
 use serde::Serialize;
 
+use super::margin::shortfall;
 use super::{called, capitalized, find};
 use crate::args::Careful;
-use crate::commands::status::ASK_MAX;
+use crate::commands::status::{ASK_MAX, all_warnings};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 
@@ -42,6 +43,17 @@ impl DrainArgs {
         let drain =
             |forced, dry_run| client.change_members(MemberChange::Drain { id, forced }, dry_run);
         let planned = drain(self.force, true).await.map_err(refused)?;
+        let weakness = shortfall(
+            &status.members,
+            status.shape,
+            id,
+            &all_warnings(context).await?,
+        );
+        if let Some(why) = weakness.as_ref().filter(|_| !self.force) {
+            let message = format!("without {name}, the others may have no quorum: {why}");
+            let hint = "see `quorate status`, and wait or repair that first; or use --force";
+            return Err(Failure::new(Code::Conflict, message).with_hint(hint).into());
+        }
         if self.careful.dry_run {
             let sentence = format!("would drain {name}; it could be stopped then");
             return context.done(&planned, &sentence);
@@ -56,7 +68,7 @@ impl DrainArgs {
         let leader = self.wait_followed(context, client, id).await?;
         // Another server may have failed meanwhile.
         let why = match drain(false, true).await {
-            Ok(_) => None,
+            Ok(_) => weakness,
             Err(error) if is_refused(&error) && self.force => Some(said(error)),
             Err(error) => {
                 // A refusal leaves the server as it was.

@@ -74,11 +74,11 @@ impl Ask {
                 let read = read
                     .ok_or_else(|| self.api.damaged(&format!("item {number} cannot be proven")))?;
                 let mut wanted = read
-                    .iter()
+                    .into_iter()
                     .enumerate()
                     .rev()
                     .filter(|(at, it)| (number, *at) < before && self.is_wanted(it, &subjects));
-                if !wanted.all(|(at, line)| page.push(format!("{number}.{at}"), line)) {
+                if !wanted.all(|(at, line)| page.push(format!("{number}.{at}"), line.abridge())) {
                     return Ok(page);
                 }
                 if began.elapsed() > SEARCH_TIME && number > kept {

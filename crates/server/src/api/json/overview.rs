@@ -1,7 +1,7 @@
 //! Is anything wrong? The counts cover only what the caller may see.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::join_all;
 use quorate_replica::Status;
@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 
 use super::groups::is_led;
 use super::{Answer, Ask};
+use crate::api::links::{self, SILENCE_MAX};
 use crate::api::{members, overload, shards, warnings};
 use crate::operation_watch::OperationHealth;
 
-const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// As in the alert `QuorateKeySpaceFills`.
 const QUOTA_PERCENT_MAX: u64 = 80;
 /// `quorate redis pause` puts this among the preferred labels of a set's group.
@@ -60,18 +60,23 @@ impl Ask {
             })
         });
         let is_stuck = self.are_commits_stalled(status);
+        // A peer's warning may be about a cut link or a lagging server. While a server is down, all
+        // have one.
+        let is_doubtful = up.len() == members.len()
+            && (up.iter()).any(|id| self.peer_warns(*id) || links::is_unreachable(&self.api, *id));
         let survives = |lost| {
             let is_left = |id| {
                 id != lost
                     && up.contains(&id)
                     && !is_stuck
-                    && self.why_no_commits(status, id).is_none()
+                    && !self.is_disk_stalled(status, id)
+                    && !links::lags(&self.api, status, id)
             };
             configuration.has_election_quorum(is_left) && configuration.has_commit_quorum(is_left)
         };
         let quorum = json!({
             "has_leader": status.leader.is_some(),
-            "survives_one_loss": up.iter().copied().all(survives),
+            "survives_one_loss": !is_doubtful && up.iter().copied().all(survives),
             "can_commit": status.leader.is_some() && !is_stuck,
             "term": status.term,
         });
@@ -99,19 +104,16 @@ impl Ask {
         status.commit < self.api.history.old_log_end().min(status.last)
     }
 
-    /// A warning's code and text, if a server's disk is stalled or its log lags. Such a server
-    /// still answers heartbeats, but does not count towards the commit quorum.
-    fn why_no_commits(&self, status: &Status, id: ReplicaId) -> Option<(&str, &str)> {
-        let is_stalled = match self.api.peers.path(id) {
+    /// Such a server still answers heartbeats, but does not count towards the commit quorum.
+    fn is_disk_stalled(&self, status: &Status, id: ReplicaId) -> bool {
+        match self.api.peers.path(id) {
             Some(path) => path.trouble.is_disk_stalled(),
             None => id == status.id && status.disk_stalled.is_some(),
-        };
-        let due = self.api.history.old_log_end().min(status.last);
-        let lags = status.progress.iter().any(|it| {
-            it.id == id && it.matched < due && crate::clock::now().since(it.heard_at) < SILENCE_MAX
-        });
-        let stall = is_stalled.then_some(("disk_stalled", "its disk is stalled"));
-        stall.or(lags.then_some(("server_lags", "it is over 3 s behind the leader")))
+        }
+    }
+
+    fn peer_warns(&self, id: ReplicaId) -> bool {
+        (self.api.peers.path(id)).is_some_and(|it| it.trouble.has_warning())
     }
 
     fn replication_warnings(&self, status: &Status) -> Vec<Warning> {
@@ -122,16 +124,13 @@ impl Ask {
         );
         let known = self.api.membership.borrow().clone();
         for (id, member) in known.members() {
-            let has_warning = self
-                .api
-                .peers
-                .path(*id)
-                .is_some_and(|it| it.trouble.has_warning());
-            let warning = has_warning.then_some((
+            let stall = (self.is_disk_stalled(status, *id))
+                .then_some(("disk_stalled", "its disk is stalled"));
+            let warning = self.peer_warns(*id).then_some((
                 "server_warns",
                 "it has a warning; see its console, or `quorate status`",
             ));
-            for (code, text) in self.why_no_commits(status, *id).into_iter().chain(warning) {
+            for (code, text) in stall.into_iter().chain(warning) {
                 all.push(Warning::new(
                     code,
                     format!("server {}: {text}", member.name),
