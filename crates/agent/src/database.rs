@@ -24,6 +24,9 @@ pub const FIRST_PRIMARY_LABEL: &str = "quorate/first-primary";
 /// In a group's `prefer`, this label pauses failover. No node has either label.
 pub const PAUSED_LABEL: &str = "quorate/paused";
 
+/// How long a step waits for its node to hear of a primary.
+const PRIMARY_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The node that stands for one database of an agent.
 #[must_use]
 pub fn node_of(agent: &str, set: &str) -> String {
@@ -90,6 +93,19 @@ impl Handle {
         // After a TTL, the silence itself is the problem.
         drop(tokio::time::timeout(self.ttl.mul_f32(1.1), is_checked).await);
         self.published.borrow().health()
+    }
+
+    /// Waits until a restart would lose no diverged writes. False if some are unsaved after `limit`.
+    pub(crate) async fn await_saved(&self, limit: Duration) -> bool {
+        let (mut published, since) = (self.published.clone(), quorate_client::boot_time());
+        // A node that has just returned finds its tail only once it hears of the primary. A set
+        // without one may need the restart, so that wait is short.
+        let is_known = published.wait_for(|it| {
+            it.view.checked_at >= since && (it.primary().is_some() || it.view.own.role.is_none())
+        });
+        drop(tokio::time::timeout(PRIMARY_TIMEOUT, is_known).await);
+        let is_saved = published.wait_for(|it| !it.view.has_unsaved_tail);
+        tokio::time::timeout(limit, is_saved).await.is_ok()
     }
 
     /// Waits until the health is another than `known`.

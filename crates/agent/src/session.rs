@@ -63,6 +63,10 @@ impl Agent {
         self.session.ttl()
     }
 
+    pub(crate) fn database(&self) -> Option<crate::database::Handle> {
+        self.config.borrow().database.clone()
+    }
+
     /// Runs the health command, and tells the servers what has changed. Returns the lowest token of
     /// later orders, if it made an offer.
     async fn refresh(&self) -> Result<Option<FencingToken>, Error> {

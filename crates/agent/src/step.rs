@@ -135,6 +135,13 @@ impl Step<'_> {
         if self.has_taken_effect().await? {
             self.log(&format!("{} was done before", order.run));
         } else {
+            if let Some(database) = self.agent.database()
+                && !database.await_saved(recipe.timeout()).await
+            {
+                let why = "it did not run, because the database has diverged writes that are not \
+                           saved yet; see `quorate divergence list`";
+                return Err(StepOutcome::Failed(why.into()));
+            }
             let verb = if order.undoes { "undo " } else { "" };
             let output = self.agent.journal.path_of(order).with_extension("log");
             let command = [&order.run].into_iter().chain(&order.arguments);

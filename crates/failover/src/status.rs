@@ -109,6 +109,8 @@ pub struct View {
     /// The last position of each tenure in the primary's history, and W, once W members have joined
     /// that primary.
     pub final_history: Option<(Vec<DataPosition>, u32)>,
+    /// Whether its database has writes that the primary lacks, and that are not saved yet.
+    pub has_unsaved_tail: bool,
     /// The position that W + 1 members have reached in the newest tenure.
     pub replicated: Option<DataPosition>,
     /// How many members must answer a poll, if this agent knows the set.

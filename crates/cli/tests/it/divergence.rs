@@ -431,9 +431,13 @@ fn write_that_would_stall_the_primary_is_held_and_the_check_sees_deletions() {
     }
     let mut set = start("", "");
     let fill = "eval \"for i = 1, 20000 do redis.call('rpush', 'user:q', i) end\" 0";
-    commands(&set, 0, &format!("{fill}; set user:kept 1; wait 2 0"));
+    let keys = "set user:kept 1; sadd user:set a; expire user:set 900; wait 2 0";
+    commands(&set, 0, &format!("{fill}; {keys}"));
     let removals = String::from_iter((1..=300).map(|it| format!("lrem user:q 1 {it};")));
-    let (old, new) = diverge(&mut set, &format!("unlink user:kept; multi;{removals}exec"));
+    let (old, new) = diverge(
+        &mut set,
+        &format!("set user:set v keepttl; unlink user:kept; multi;{removals}exec"),
+    );
     let check = "if changes[1].command[1] == 'DEL' then return 'no deletions' end";
     std::fs::write(set.nodes[old].home.join("check.lua"), check).unwrap();
     set.spawn_agent(old);
@@ -442,4 +446,23 @@ fn write_that_would_stall_the_primary_is_held_and_the_check_sees_deletions() {
     let held = divergence(&set, &["export", "1", "--held"]).ok();
     assert!(held.contains("no deletions") && held.contains("would stall"));
     assert_eq!(commands(&set, new, "llen user:q; get user:kept"), "20000 1");
+    assert_eq!(commands(&set, new, "get user:set; persist user:set"), "v 1");
+}
+
+#[test]
+fn a_restart_that_waits_for_a_returning_node_runs_only_once_its_tail_is_saved() {
+    if !has_redis() {
+        return;
+    }
+    let agent = "commands.restart.run = ['sh', '-c', 'find .. -name tail.json >> seen; true']";
+    let mut set = start("repl-backlog-size 16kb\nrdb-key-save-delay 5000\n", agent);
+    let fill =
+        "eval \"for i = 1, 400 do redis.call('set', i, string.rep('x', 999)) end\" 0; set last 1";
+    let (old, _) = diverge(&mut set, fill);
+    let rolling = ["op", "run", "rolling", "restart", "--on", "service=db"];
+    set.cluster.run(&rolling).ok();
+    set.spawn_agent(old);
+    set.cluster.run(&["op", "watch", "1"]).ok();
+    let seen = std::fs::read_to_string(set.nodes[old].home.join("seen")).unwrap();
+    assert!(seen.contains("tail.json"), "{seen}");
 }

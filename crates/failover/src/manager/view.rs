@@ -147,6 +147,7 @@ impl Manager {
         View {
             replicated: self.replicated(&peers, &own),
             final_history: self.final_history(&peers, &own),
+            has_unsaved_tail: self.unsaved_tail(now).is_some(),
             checked_at: self.database.checked_at,
             answers_available: peers.iter().chain([&own]).filter(can_answer).count(),
             answers_needed: set.map(|it| it.answers_needed()),

@@ -157,8 +157,18 @@ local function decide(edits, held)
   return reason and 'h' .. reason or 'm'
 end
 
+-- `SET` would free a large collection while all clients wait.
+local function unlink_collection(key)
+  if type(try('STRLEN', key)) == 'number' then return end
+  local at = call('PEXPIRETIME', key)
+  call('UNLINK', key)
+  call('SET', key, '')
+  if at > 0 then call('PEXPIREAT', key, ('%d'):format(at)) end
+end
+
 local function apply(edit)
   select_db(edit.db)
+  if edit.action == 'repeat' and ARGV[edit.first] == 'SET' then unlink_collection(edit.key) end
   if edit.action == 'extend' then return call('PEXPIREAT', edit.key, ARGV[edit.last], 'GT') end
   local expires = edit.expires ~= ''
   if edit.keeps_value then
