@@ -170,7 +170,11 @@ impl WriteCost {
             ),
         };
         let grows = match command {
-            Command::Kv { op, .. } => puts(op) || txn_entries(op) > FLAT_ENTRIES_MAX,
+            // A large transaction fills the log, even if it only deletes.
+            Command::Kv { op, .. } => {
+                let is_large = matches!(op, KvOp::Txn(_)) && size >= BULK_BYTES;
+                puts(op) || is_large || txn_entries(op) > FLAT_ENTRIES_MAX
+            }
             Command::CreateGroups { .. }
             | Command::CreateShards { .. }
             | Command::GrantLease { .. } => true,

@@ -76,8 +76,8 @@ impl Lead {
         self.stalled += stall;
     }
 
-    /// Adds stalls to all deadlines. This visits every session, so it waits until the step loop is
-    /// on time again, or something would be due.
+    /// Adds stalls to the deadlines, once the step loop is on time again or something would be due.
+    /// So a row of late steps uses up only one of a session's grace periods.
     pub(crate) fn credit_stalls(&mut self, now: Time) {
         if !self.stalled.is_zero()
             && let Some(serving) = &mut self.serving
@@ -661,7 +661,7 @@ impl Replica {
             return;
         }
         lead.credit_stalls(now);
-        let serving = lead.serving.as_ref().expect("it serves");
+        let serving = lead.serving.as_mut().expect("it serves");
         let due = serving.leases.due(now, END_BATCH_MAX);
         if !due.expired.is_empty() {
             let command = Command::ExpireSessions {

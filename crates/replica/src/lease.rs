@@ -31,7 +31,14 @@ pub(crate) enum Logged {
     Unmarking(LogIndex),
 }
 
-#[derive(Debug)]
+/// The stalls of this leader's step loop so far.
+#[derive(Clone, Copy, Debug, Default)]
+struct Stalls {
+    total: Duration,
+    last_ended: Time,
+}
+
+#[derive(Clone, Copy, Debug)]
 struct Lease {
     ttl: Duration,
     silence_max: Duration,
@@ -47,6 +54,8 @@ struct Lease {
     marked_until: Option<Time>,
     /// Stall time credited since it was last heard, at most `credit_max`.
     credited: Duration,
+    /// The total of the leader's stalls when they were last credited here.
+    stalls_seen: Duration,
     /// Grace periods after stalls since it was last heard, at most `GRACES_MAX`.
     graces: u32,
     /// The end of the last grace period. It does not expire before.
@@ -68,6 +77,7 @@ impl Lease {
             mark_at: since + silence_max,
             marked_until: None,
             credited: Duration::ZERO,
+            stalls_seen: Duration::ZERO,
             graces: 0,
             graced: Time::ZERO,
             filed: Time::ZERO,
@@ -77,6 +87,23 @@ impl Lease {
     /// How far consecutive stalls may postpone one session's deadline.
     fn credit_max(&self) -> Duration {
         self.ttl * 4
+    }
+
+    /// Postpones its deadlines by the stalls that it has not seen.
+    fn credit(&mut self, stalls: Stalls, drift: DriftBound) {
+        let stall = stalls.total - std::mem::replace(&mut self.stalls_seen, stalls.total);
+        if stall.is_zero() {
+            return;
+        }
+        self.credited += stall.min(self.credit_max() - self.credited);
+        let graced = stalls.last_ended + grace(self.ttl);
+        if self.deadline(drift) < graced && self.graces < GRACES_MAX {
+            self.graces += 1;
+            self.graced = graced;
+        }
+        // At most the credit, or a leader that keeps stalling would never mark a session.
+        let patience = self.heard + self.silence_max + self.credited;
+        self.mark_at = self.mark_at.max(graced.min(patience));
     }
 
     /// When the session may expire: a stretched TTL after it was last heard, or when its mark runs
@@ -108,11 +135,12 @@ pub(crate) struct Due {
 ///
 /// # Invariants
 /// - `by_due` has exactly the sessions of `leases` that are not in `ending`, each under the time
-///   when it is due.
+///   when it is due. That time lacks the stalls that the session has not seen.
 /// - A session in `ending` is also in `leases`: its end is appended but not yet applied.
 #[derive(Debug)]
 pub(crate) struct Leases {
     drift: DriftBound,
+    stalls: Stalls,
     leases: BTreeMap<SessionKey, Lease>,
     by_due: BTreeSet<(Time, SessionKey)>,
     ending: BTreeSet<SessionKey>,
@@ -153,6 +181,7 @@ impl Leases {
         let live = state.sessions().filter(|session| !session.revoked);
         let mut leases = Self {
             drift,
+            stalls: Stalls::default(),
             leases: live.map(taken_over).collect(),
             by_due: BTreeSet::new(),
             ending: BTreeSet::new(),
@@ -176,6 +205,7 @@ impl Leases {
         let Some(lease) = self.leases.get_mut(&session) else {
             return;
         };
+        lease.credit(self.stalls, self.drift);
         change(lease, self.drift);
         let due = lease.due(self.drift);
         if due != lease.filed {
@@ -195,6 +225,7 @@ impl Leases {
         since: Time,
     ) {
         let mut lease = Lease::new(ttl, has_node, since);
+        lease.stalls_seen = self.stalls.total;
         lease.filed = lease.due(self.drift);
         self.by_due.insert((lease.filed, session));
         let before = self.leases.insert(session, lease);
@@ -235,6 +266,12 @@ impl Leases {
         self.ending.contains(&session)
     }
 
+    /// A lease's deadline with all stalls credited.
+    fn deadline_of(&self, mut lease: Lease) -> Time {
+        lease.credit(self.stalls, self.drift);
+        lease.deadline(self.drift)
+    }
+
     /// How far the most overdue session is past its deadline.
     pub(crate) fn overdue(&self, now: Time) -> Duration {
         let waiting = self
@@ -245,7 +282,7 @@ impl Leases {
         waiting
             .chain(&self.ending)
             .filter_map(|session| self.leases.get(session))
-            .map(|lease| now.since(lease.deadline(self.drift)))
+            .map(|lease| now.since(self.deadline_of(*lease)))
             .max()
             .unwrap_or(Duration::ZERO)
     }
@@ -255,7 +292,7 @@ impl Leases {
     pub(crate) fn remaining_ms(&self, session: SessionKey, now: Time) -> u64 {
         match self.leases.get(&session) {
             Some(lease) if !self.ending.contains(&session) => {
-                let left = lease.deadline(self.drift).since(now).min(lease.ttl);
+                let left = self.deadline_of(*lease).since(now).min(lease.ttl);
                 u64::try_from(left.as_millis()).unwrap_or(u64::MAX)
             }
             _ => 0,
@@ -360,30 +397,26 @@ impl Leases {
     }
 
     /// The step loop stalled for `stall` until `now`. Keep-alives may have waited unread all that
-    /// time.
+    /// time. Each session is credited only when it is due or changes: a pass over all of them would
+    /// be the next stall.
     pub(crate) fn stalled(&mut self, stall: Duration, now: Time) {
-        for lease in self.leases.values_mut() {
-            let credit = stall.min(lease.credit_max() - lease.credited);
-            lease.credited += credit;
-            let graced = now + grace(lease.ttl);
-            if lease.deadline(self.drift) < graced && lease.graces < GRACES_MAX {
-                lease.graces += 1;
-                lease.graced = graced;
-            }
-            // At most the credit, or a leader that keeps stalling would never mark a session.
-            let patience = lease.heard + lease.silence_max + lease.credited;
-            lease.mark_at = lease.mark_at.max(graced.min(patience));
-            lease.filed = lease.due(self.drift);
-        }
-        self.file_all();
+        self.stalls = Stalls {
+            total: self.stalls.total + stall,
+            last_ended: now,
+        };
     }
 
-    /// What is due now: at most `max` sessions, the oldest first.
-    pub(crate) fn due(&self, now: Time, max: usize) -> Due {
+    /// What is due now: at most `max` sessions, the oldest first. Sessions that stalls postpone
+    /// count towards `max` too.
+    pub(crate) fn due(&mut self, now: Time, max: usize) -> Due {
         let mut due = Due::default();
         let all = self.by_due.iter().take_while(|(at, _)| *at <= now);
-        for (_, session) in all.take(max) {
+        for session in &Vec::from_iter(all.take(max).map(|it| it.1)) {
+            self.edit(*session, |_, _| {});
             let lease = &self.leases[session];
+            if lease.filed > now {
+                continue;
+            }
             if lease.deadline(self.drift) <= now {
                 due.expired.push(*session);
             } else if due.silent.len() < SILENT_MAX {
@@ -433,19 +466,44 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn late_burst_of_keep_alives_does_not_show_that_a_process_lives() {
-        let at = |ms| Time::ZERO + Duration::from_millis(ms);
-        let session = SessionKey {
-            id: SessionId(1),
+    fn at(ms: u64) -> Time {
+        Time::ZERO + Duration::from_millis(ms)
+    }
+
+    fn key(id: u64) -> SessionKey {
+        SessionKey {
+            id: SessionId(id),
             created: Revision(1),
-        };
-        let mut leases = Leases {
+        }
+    }
+
+    fn none() -> Leases {
+        Leases {
             drift: DriftBound::default(),
+            stalls: Stalls::default(),
             leases: BTreeMap::new(),
             by_due: BTreeSet::new(),
             ending: BTreeSet::new(),
-        };
+        }
+    }
+
+    #[test]
+    fn a_stall_visits_no_session_and_still_postpones_those_that_it_found() {
+        let (mut leases, ttl) = (none(), Duration::from_secs(10));
+        leases.opened(key(1), ttl, true, at(0));
+        let filed = leases.by_due.clone();
+        leases.stalled(Duration::from_secs(2), at(3_000));
+        assert_eq!(leases.by_due, filed);
+        assert_eq!(leases.remaining_ms(key(1), at(3_000)), 9_100);
+        leases.opened(key(2), Duration::from_secs(5), true, at(3_000));
+        assert_eq!(leases.due(at(12_099), 9).expired, [key(2)]);
+        assert!(leases.due(at(12_100), 9).expired.contains(&key(1)));
+        leases.check_invariants();
+    }
+
+    #[test]
+    fn late_burst_of_keep_alives_does_not_show_that_a_process_lives() {
+        let (mut leases, session) = (none(), key(1));
         leases.opened(session, Duration::from_secs(9), true, at(0));
         for ms in [3_000, 8_000, 8_001, 8_500] {
             leases.heard(session, at(ms));

@@ -15,6 +15,8 @@ use crate::publish::Publisher;
 
 /// Batches that a follower may lag. After that it is dropped, and has to catch up from a version.
 const QUEUE_BATCHES: usize = 64;
+/// A key with more slashes is compared with each followed prefix instead.
+const LOOKUPS_MAX: usize = 16;
 
 /// The table.
 ///
@@ -103,6 +105,8 @@ impl Waiting {
     /// Starts the waking task with the first waiter. The task ends with the table.
     fn start(self: &Arc<Self>) {
         self.started.call_once(|| {
+            // Earlier changes concern nobody, and there may be millions.
+            self.lock().seen = self.publisher.version().state.kv().revision();
             let mut changes = self.publisher.changes();
             let table = Arc::downgrade(self);
             tokio::spawn(async move {
@@ -127,6 +131,17 @@ impl Waiting {
 }
 
 impl Table {
+    /// The followed prefixes of a key.
+    fn prefixes_of(&self, key: &[u8]) -> Vec<&Blob> {
+        let ends = || (0..key.len()).filter(|n| key[*n] == b'/');
+        // Each look-up hashes the key from its start, so many would take quadratic time.
+        if ends().nth(LOOKUPS_MAX).is_some() {
+            return Vec::from_iter(self.prefixes.keys().filter(|it| key.starts_with(it)));
+        }
+        let found = ends().filter_map(|n| self.prefixes.get_key_value(&key[..=n]));
+        found.map(|(prefix, _)| prefix).collect()
+    }
+
     /// Wakes the waiters of all changes since the last call.
     fn look(&mut self, store: &KvStore) {
         let from = self.seen + 1;
@@ -154,11 +169,8 @@ impl Table {
             if self.prefixes.is_empty() {
                 continue;
             }
-            let key = change.key();
-            for (n, _) in key.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
-                if let Some((prefix, _)) = self.prefixes.get_key_value(&key[..=n]) {
-                    batches.entry(prefix).or_default().push(change.clone());
-                }
+            for prefix in self.prefixes_of(change.key()) {
+                batches.entry(prefix).or_default().push(change.clone());
             }
         }
         let batches: Vec<(Blob, Changes)> = batches
@@ -278,6 +290,17 @@ mod tests {
     async fn next(follow: &mut Follow) -> Option<Vec<String>> {
         let next = tokio::time::timeout(PATIENCE, follow.next()).await;
         next.expect("it goes on").as_ref().map(short)
+    }
+
+    #[tokio::test]
+    async fn a_key_with_a_million_slashes_reaches_its_followers() {
+        let mut space = Space::default();
+        let waiting = Waiting::new(Arc::clone(&space.publisher));
+        let mut follow = waiting.follow(Blob::from("a/"));
+        space.put(&format!("b{}", "/".repeat(20)), "");
+        space.put(&format!("a{}", "/".repeat(1 << 20)), "");
+        let changes = next(&mut follow).await.unwrap();
+        assert!(changes.len() == 1 && changes[0].starts_with("+a//"));
     }
 
     #[tokio::test]
