@@ -33,6 +33,8 @@ use crate::proto;
 use crate::proto::quorate_client::QuorateClient;
 use crate::resolver::Lookup;
 
+/// The longest deadline that gRPC's header can carry; tonic panics beyond it.
+pub const TIMEOUT_MAX: Duration = Duration::from_hours(99_999_999);
 const TCP_KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// The connection's flow-control window, at HTTP/2's maximum. Unread streams use it up, so with a
 /// small one, a few unread watches would block all other calls.
@@ -231,7 +233,7 @@ impl ApiClient {
 
     fn request<T>(&self, message: T, timeout: Duration) -> Request<T> {
         let mut request = self.signed(message);
-        request.set_timeout(timeout);
+        request.set_timeout(timeout.min(TIMEOUT_MAX));
         request
     }
 

@@ -16,7 +16,7 @@ mod small_buffers;
 mod txn_size;
 
 pub use bytes::WireMessage;
-pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions};
+pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions, TIMEOUT_MAX};
 pub use connection::{PolledLast, Unvectored};
 pub use convert::{error_of, never_sent};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};

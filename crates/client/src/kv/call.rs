@@ -34,7 +34,7 @@ pub(super) struct Meta {
 impl Meta {
     pub(super) fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
-        request.set_timeout(self.timeout);
+        request.set_timeout(self.timeout.min(quorate_wire::TIMEOUT_MAX));
         if self.min_revision > 0 {
             let value = MetadataValue::from(self.min_revision);
             request.metadata_mut().insert(MIN_REVISION_KEY, value);

@@ -360,6 +360,10 @@ impl State {
                     return Err(Rejection::OwnChange { change: number });
                 }
                 waiting.rule = self.current_rule(&waiting);
+                if let AskedChange::Command(command) = &waiting.change {
+                    // A node that is to be drained may have begun to host another team's set.
+                    waiting.on = self.shard_scope(command).unwrap_or(waiting.on);
+                }
                 self.may_approve(caller, &waiting)?;
                 waiting.approved_by.insert(caller.clone());
                 // Roles may have changed since the others approved.

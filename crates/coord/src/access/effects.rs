@@ -195,7 +195,7 @@ impl State {
             self.group(name)
                 .is_some_and(|it| it.holder().is_some() || polls(name, &it.spec))
         };
-        let weakens = |name, new| {
+        let weakens = |name: &GroupName, new: &GroupSpec| {
             self.group(name)
                 .is_some_and(|it| protects_less(&it.spec, new, polls(name, &it.spec)))
         };
@@ -214,7 +214,8 @@ impl State {
             } => shards_of(set.clone()).any(is_protected),
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
-            } => shards_of(set.clone()).any(|it| weakens(it, &spec.group)),
+            } => (self.shard_updates(set, &spec.group).iter())
+                .any(|(shard, new)| weakens(shard, new)),
             // A poll no longer waits for that node, which may have the newest data.
             Command::RevokeSession { session } => self
                 .groups_contended(*session)

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use quorate_text::{Message, Quantity};
 use quorate_types::{
-    ElectionPolicy, GroupName, NAME_BYTES_MAX, NodeName, Phase, SLOTS, SessionKey, ShardOrder,
-    ShardSpec, Slots,
+    ElectionPolicy, GroupName, GroupSpec, NAME_BYTES_MAX, NodeName, Phase, SLOTS, SessionKey,
+    ShardOrder, ShardSpec, Slots,
 };
 
-use crate::command::validate::within;
+use crate::command::validate::{self, within};
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::reply::{Outcome, Rejection};
@@ -26,6 +26,31 @@ fn check_spec(spec: &ShardSpec) -> Result<(), Rejection> {
     }
     within(Quantity::LoadsMax, spec.loads_max, 1, SHARDS_MAX)?;
     within(Quantity::AwayMax, spec.away_max_ms, 1, u64::from(u32::MAX))
+}
+
+/// `own`, with the fields that differ between `old` and `new` taken from `new`.
+fn with_changes(own: &GroupSpec, old: &GroupSpec, new: &GroupSpec) -> GroupSpec {
+    macro_rules! merged {
+        ($($field:ident),*) => {
+            GroupSpec { $($field: if old.$field == new.$field { own } else { new }.$field.clone()),* }
+        };
+    }
+    merged!(
+        require,
+        prefer,
+        policy,
+        readiness,
+        prepare_deadline_ms,
+        handover_deadline_ms,
+        handover_overdue,
+        minimum_tenure_ms,
+        cooldown_ms,
+        cooldown_max_ms,
+        spread,
+        weight,
+        depose_quorum,
+        depose_window_ms
+    )
 }
 
 impl State {
@@ -158,20 +183,44 @@ impl State {
         Ok(())
     }
 
+    /// The specs that a set's shards get with a new one for the set. From level 3 on, a shard keeps
+    /// its own value of each field that the change leaves alone: nobody asked to replace that.
+    pub(crate) fn shard_updates(
+        &self,
+        set: &GroupName,
+        new: &GroupSpec,
+    ) -> Vec<(GroupName, GroupSpec)> {
+        let old = self.shard_spec(set).map(|it| &it.group);
+        let Some(old) = old.filter(|old| *old != new) else {
+            return Vec::new();
+        };
+        let updates = self.shards_of(set).into_iter().map(|id| {
+            let shard = self.by_id(id);
+            let spec = match self.has_planners() {
+                true => with_changes(&shard.spec, old, new),
+                false => new.clone(),
+            };
+            (shard.key.name.clone(), spec)
+        });
+        updates.collect()
+    }
+
     pub(super) fn change_shards(
         &mut self,
         cx: &mut Context<'_>,
         name: &GroupName,
         spec: &ShardSpec,
     ) -> Result<(), Rejection> {
-        let set = self.shards.sets.get(name);
-        let set = set.ok_or_else(|| Rejection::UnknownShards { set: name.clone() })?;
+        if !self.shards.sets.contains_key(name) {
+            return Err(Rejection::UnknownShards { set: name.clone() });
+        }
         check_spec(spec)?;
-        if set.spec.group != spec.group {
-            for id in self.shards_of(name) {
-                let shard = self.by_id(id).key.name.clone();
-                self.update_group(cx, &shard, &spec.group, None)?;
-            }
+        let updates = self.shard_updates(name, &spec.group);
+        for (_, updated) in &updates {
+            validate::group(updated)?;
+        }
+        for (shard, updated) in &updates {
+            self.update_group(cx, shard, updated, None)?;
         }
         let sets = &mut Arc::make_mut(&mut self.shards).sets;
         sets.get_mut(name).expect("it was found above").spec = spec.clone();

@@ -627,3 +627,26 @@ fn session_without_a_live_node_is_refused_instead_of_told_to_delete() {
     let refused = state.shards_for(nodeless, Revision::ZERO);
     assert!(matches!(refused, Err(Rejection::NotANode { .. })));
 }
+
+#[test]
+fn a_change_of_the_set_leaves_a_shard_its_other_settings() {
+    let mut world = Fleet::new(&["a1", "b1"], 2).world;
+    let mut own = plain();
+    own.require.insert("zone".into(), "a".into());
+    done(&world.apply(Command::UpdateGroup {
+        group: group("s/0001"),
+        spec: own.clone(),
+        expected: None,
+    }));
+    let mut spec = spec();
+    spec.group.weight = 7;
+    let set = group("s");
+    let order = ShardOrder::Change {
+        set,
+        spec: spec.clone(),
+    };
+    done(&world.apply(Command::SteerShards { order }));
+    own.weight = 7;
+    assert_eq!(*world.group("s/0000").spec, spec.group);
+    assert_eq!(*world.group("s/0001").spec, own);
+}

@@ -167,8 +167,8 @@ impl Kv for Etcd {
     ) -> Result<Response<pb::PutResponse>, Status> {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
-        self.check_quota(&caller, super::quota::of_put(&request))
-            .await?;
+        let cost = super::quota::of_put(&request, self.api.publisher.version().state.kv());
+        self.check_quota(&caller, cost).await?;
         let op = KvOp::Put(convert::put(&request));
         checked(kv::check(&op, TXN_OPS_MAX))?;
         check_size(&request)?;
@@ -216,8 +216,8 @@ impl Kv for Etcd {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
         Meter::count_entries(entries(&request)).map_err(errors::of_refusal)?;
-        self.check_quota(&caller, super::quota::of_txn(&request))
-            .await?;
+        let cost = super::quota::of_txn(&request, self.api.publisher.version().state.kv());
+        self.check_quota(&caller, cost).await?;
         check_counts(&request, TXN_OPS_MAX)?;
         let op = KvOp::Txn(convert::txn(&request)?);
         super::reservation::check_pairs(&op)?;

@@ -1,7 +1,7 @@
 //! The key space's quota. A write that would exceed it is refused, and raises the alarm that makes
 //! every server refuse.
 
-use quorate_coord::kv::KvError;
+use quorate_coord::kv::{KvError, KvStore};
 use quorate_coord::{AlarmAction, AlarmKind, Command};
 use quorate_wire::etcd::etcdserverpb as pb;
 use tokio::sync::Mutex;
@@ -15,17 +15,18 @@ const KEY_OVERHEAD: usize = 256;
 pub(super) const OF_LEASE: usize = 64;
 
 /// Most bytes that a put adds.
-pub(super) fn of_put(request: &pb::PutRequest) -> usize {
-    KEY_OVERHEAD + request.key.len() + request.value.len()
+pub(super) fn of_put(request: &pb::PutRequest, kv: &KvStore) -> usize {
+    let kept = request.ignore_value.then(|| kv.get(&request.key)).flatten();
+    KEY_OVERHEAD + request.key.len() + kept.map_or(request.value.len(), |it| it.value_len())
 }
 
 /// Most bytes that a transaction adds: those of its larger branch.
-pub(super) fn of_txn(request: &pb::TxnRequest) -> usize {
+pub(super) fn of_txn(request: &pb::TxnRequest, kv: &KvStore) -> usize {
     use pb::request_op::Request;
     let of = |ops: &[pb::RequestOp]| -> usize {
         let costs = ops.iter().map(|op| match &op.request {
-            Some(Request::RequestPut(put)) => of_put(put),
-            Some(Request::RequestTxn(txn)) => of_txn(txn),
+            Some(Request::RequestPut(put)) => of_put(put, kv),
+            Some(Request::RequestTxn(txn)) => of_txn(txn, kv),
             _ => 0,
         });
         costs.sum()
@@ -103,6 +104,6 @@ mod tests {
             success: vec![put(10), put(20)],
             failure: vec![put(1_000)],
         };
-        assert_eq!(of_txn(&txn), KEY_OVERHEAD + 1 + 1_000);
+        assert_eq!(of_txn(&txn, &KvStore::default()), KEY_OVERHEAD + 1 + 1_000);
     }
 }
