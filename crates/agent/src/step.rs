@@ -139,7 +139,8 @@ impl Step<'_> {
                 && !database.await_saved(recipe.timeout()).await
             {
                 let why = "it did not run, because the database has diverged writes that are not \
-                           saved yet; see `quorate divergence list`";
+                           saved yet; see `quorate divergence list`, and `quorate op agents` \
+                           if it is unhealthy";
                 return Err(StepOutcome::Failed(why.into()));
             }
             let verb = if order.undoes { "undo " } else { "" };

@@ -140,4 +140,11 @@ pub enum Outage {
     Stopped(String),
     /// It may take writes.
     Unknown(String),
+    /// Like `Unknown`, but it still shows what it has, as when its disk is full.
+    Refusing {
+        /// Its error.
+        why: String,
+        /// Its state before the order.
+        seen: Box<Observation>,
+    },
 }

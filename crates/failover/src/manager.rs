@@ -69,6 +69,8 @@ struct Database {
     is_busy: bool,
     /// The last tenure that it was told to follow.
     followed: FencingToken,
+    /// The last tenure that a peer was seen to serve.
+    leader_seen: FencingToken,
     seen: Option<Seen>,
     /// Why the last finished order failed.
     outage: Option<Outage>,
@@ -191,6 +193,7 @@ impl Manager {
             self.stored.join_shard(assignment.shard.id);
             self.stopped = FencingToken::ZERO;
             self.peers.clear();
+            self.database.leader_seen = FencingToken::ZERO;
             // The flag may be left from a deleted set with the same name.
             self.wishes.is_first_primary = false;
         }
@@ -291,6 +294,9 @@ impl Manager {
     /// Decides what to do.
     pub fn step(&mut self, now: Time) -> Vec<Output> {
         self.note_observation(now);
+        if let Some((_, serving)) = self.leader(now) {
+            self.database.leader_seen = serving.token;
+        }
         self.step_lead(now);
         if self.hosting.is_lost && self.lead.is_none() {
             if self.stopping.is_some() && self.polled(now) > FencingToken::ZERO {

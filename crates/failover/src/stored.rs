@@ -289,6 +289,34 @@ mod tests {
     }
 
     #[test]
+    fn a_running_replica_saves_its_copy_if_its_history_is_forgotten() {
+        let lineage = |token: u64| Lineage {
+            history: token.to_string(),
+            fork: Fork {
+                token: FencingToken(token),
+                start: 10 * token,
+                parent: None,
+                base: None,
+            },
+            serial: 0,
+        };
+        let parked = seen("1", Role::Parked, "1", 15);
+        // One leader began from an empty server, the other after too many promotions.
+        for last in [2, LINEAGES_MAX as u64 + 2] {
+            let mut stored = Stored::default();
+            stored.join_shard(ShardId(1));
+            stored.learn(&[lineage(1)]);
+            stored.observe(&parked, || DataId(1));
+            stored.learn(&Vec::from_iter((2..=last).map(lineage)));
+            assert!(
+                stored
+                    .unsaved_tail(&parked.log, FencingToken(last))
+                    .is_some()
+            );
+        }
+    }
+
+    #[test]
     fn file_of_a_primary_without_a_backlog_ranks_above_its_replicas() {
         for (histories, expected) in [
             (&["alone"][..], (7, 53)),

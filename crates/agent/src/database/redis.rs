@@ -42,6 +42,8 @@ pub(super) struct Redis {
     pid: Option<u32>,
     /// The `run_id` of the last observation. Orders are not applied to a restarted server.
     run: String,
+    /// What the server showed during this order, if it refuses writes.
+    refusing: Option<Box<Observation>>,
 }
 
 async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
@@ -424,15 +426,18 @@ impl Redis {
             clients: Clients::default(),
             pid: None,
             run: String::new(),
+            refusing: None,
         }
     }
 
     pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Observation, Outage> {
+        self.refusing = None;
         in_time(self.try_order(order)).await.map_err(|error| {
             let why = format!("Redis at {}: {error}", self.config.address);
             // A refusal proves nothing: a proxy or a firewall can refuse for a server that lives.
-            match self.pid.and_then(is_running) {
-                Some(false) => Outage::Stopped(why),
+            match (self.pid.and_then(is_running), self.refusing.take()) {
+                (Some(false), _) => Outage::Stopped(why),
+                (_, Some(seen)) => Outage::Refusing { why, seen },
                 _ => Outage::Unknown(why),
             }
         })
@@ -468,6 +473,7 @@ impl Redis {
             };
             let mut seen = server.observe(address, until).await?;
             if let Some(error) = server.refusal.take() {
+                self.refusing = Some(Box::new(seen.clone()));
                 if *order == Order::Park {
                     server.carry_out(order, &seen.role, clients).await?;
                 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_types::{DataPosition, FencingToken, PollAnswer, ReplicaReport, TenureId, Time};
 
 use super::{Manager, Output, Peer, Settings};
-use crate::driver::{Order, Role, Tail};
+use crate::driver::{Observation, Order, Outage, Role, Tail};
 use crate::status::{Promise, Question, Serving, Status};
 
 /// How long a copy of an unknown history waits for a peer to explain it, before it gives up its
@@ -98,12 +98,24 @@ impl Manager {
 
     /// The writes that the database would lose by following the leader.
     pub(super) fn unsaved_tail(&self, now: Time) -> Option<Tail> {
-        let (seen, (_, serving)) = (&self.database.seen.as_ref()?.it, self.leader(now)?);
+        self.tail_of(&self.database.seen.as_ref()?.it, self.leader(now)?.1.token)
+    }
+
+    /// Whether a restart would lose diverged writes. That stays so while the leader changes, and
+    /// while the database refuses to save them.
+    pub(super) fn has_unsaved_tail(&self) -> bool {
+        let seen = match &self.database.outage {
+            Some(Outage::Stopped(_)) => None,
+            Some(Outage::Refusing { seen, .. }) => Some(&**seen),
+            _ => self.database.seen.as_ref().map(|it| &it.it),
+        };
+        seen.is_some_and(|it| self.tail_of(it, self.database.leader_seen).is_some())
+    }
+
+    fn tail_of(&self, seen: &Observation, leader: FencingToken) -> Option<Tail> {
         // Its position may not show yet that it has resynced.
-        let has_resynced = seen.role.is_linked() && self.database.followed == serving.token;
-        self.stored
-            .unsaved_tail(&seen.log, serving.token)
-            .filter(|_| !has_resynced)
+        let has_resynced = seen.role.is_linked() && self.database.followed == leader;
+        (self.stored.unsaved_tail(&seen.log, leader)).filter(|_| !has_resynced)
     }
 
     pub(super) fn follower_order(&self, now: Time) -> Order {

@@ -53,7 +53,10 @@ impl Manager {
     pub(super) fn problem(&self, now: Time) -> Option<String> {
         let seen = match (&self.database.seen, &self.database.outage) {
             (Some(seen), None) if !self.is_down(now) => &seen.it,
-            (_, Some(Outage::Stopped(why) | Outage::Unknown(why))) => {
+            (
+                _,
+                Some(Outage::Stopped(why) | Outage::Unknown(why) | Outage::Refusing { why, .. }),
+            ) => {
                 return Some(why.clone());
             }
             _ => return Some(NodeHealth::DATABASE_SILENT.into()),
@@ -147,7 +150,7 @@ impl Manager {
         View {
             replicated: self.replicated(&peers, &own),
             final_history: self.final_history(&peers, &own),
-            has_unsaved_tail: self.unsaved_tail(now).is_some(),
+            has_unsaved_tail: self.has_unsaved_tail(),
             checked_at: self.database.checked_at,
             answers_available: peers.iter().chain([&own]).filter(can_answer).count(),
             answers_needed: set.map(|it| it.answers_needed()),

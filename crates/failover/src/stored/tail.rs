@@ -58,7 +58,11 @@ impl Stored {
             (None, _) => {
                 // After a cold start that would be every replica, and none might have room to save.
                 let is_continued = theirs.iter().any(|it| it.token == last);
-                last > FencingToken::ZERO && last < token && (self.led == last || is_continued)
+                // It has been running since it had a position in the set's history.
+                let was_placed = copy.origin.is_none();
+                last > FencingToken::ZERO
+                    && last < token
+                    && (self.led == last || is_continued || was_placed)
             }
         };
         let end = own.unwrap_or(DataPosition {
