@@ -346,7 +346,10 @@ fn start(
         .map_or(&[][..], |joined| &joined.members);
     let known = Known::new(Arc::clone(replica.configuration()), joined);
     let others = known.addresses().into_keys().filter(|it| *it != own);
-    let probation = peer::Probation::new(others.filter(|_| is_empty).collect());
+    let probation = peer::Probation::new(
+        others.filter(|_| is_empty).collect(),
+        config.joined.is_none(),
+    );
     let (membership_sender, membership) = watch::channel(Arc::new(known));
     let reach = Reach {
         traces: Arc::clone(&traces),

@@ -139,6 +139,14 @@ fn a_founder_that_lost_its_disk_rejoins_with_the_same_flags() {
     drop(joiner);
     let _restarted = start(&cluster);
     await_quorum_with_it(&mut cluster);
+    // The other founders lose theirs, and must not found an empty cluster beside it.
+    for n in 0..2 {
+        cluster.kill_server(n);
+        std::fs::remove_dir_all(cluster.data_dir(n)).unwrap();
+    }
+    (0..2).for_each(|n| cluster.start_server(n));
+    let put = cluster.run(&["kv", "put", "a", "c", "--timeout", "4s"]);
+    assert_ne!(put.code, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,6 +6,7 @@
 //! network works again. The same is done for a connection that no longer gets through ([`Pulse`]).
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -34,6 +35,7 @@ use crate::threads::inbox::Inbox;
 use crate::tls::{Names, Port};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 /// Reconnect if the peer accepts no data for this long.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause after a refused attempt; it grows up to `BACKOFF_MAX`.
@@ -192,11 +194,17 @@ impl Dialler {
         loop {
             let tried = timeout(CONNECT_TIMEOUT, self.connect(&AtomicBool::new(false))).await;
             let error = tried.map_or(Some(DialError::Timeout), Result::err);
-            let had_other_disk = matches!(&error, Some(DialError::WasRefused(words)) if self.introduction.refuses_disk(words));
-            if let Some(error) = error {
-                self.report(&error, said);
+            let words = match &error {
+                Some(DialError::WasRefused(words)) => words.as_str(),
+                _ => "",
+            };
+            let probation = &self.introduction.probation;
+            if !(probation.is_founder && Introduction::shows_survivor(words)) {
+                probation.note(self.peer, self.introduction.refuses_disk(words));
             }
-            self.introduction.probation.note(self.peer, had_other_disk);
+            if let Some(error) = &error {
+                self.report(error, said);
+            }
             sleep(TRY_AGAIN_REACHED).await;
         }
     }
@@ -238,7 +246,7 @@ impl Dialler {
     }
 
     async fn connect(&self, is_reached: &AtomicBool) -> Result<Connection, DialError> {
-        let tcp = TcpStream::connect(&*quorate_wire::resolve(&self.address).await?).await?;
+        let tcp = connect_any(&quorate_wire::resolve(&self.address).await?).await?;
         is_reached.store(true, Ordering::Relaxed);
         listen::configure(&tcp)?;
         if self.lane != Lane::Vital {
@@ -368,7 +376,11 @@ impl Dialler {
     async fn replace(&self, pulse: &Pulse, random: &mut fastrand::Rng) -> Connection {
         let mut said = String::new();
         loop {
+            if !pulse.is_doubted() {
+                self.path.set_doubt(false);
+            }
             pulse.doubted().await;
+            self.path.set_doubt(true);
             tracing::debug!(peer = self.peer.0, "a peer does not answer");
             tokio::select! {
                 () = pulse.calm() => {}
@@ -517,6 +529,22 @@ impl Dialler {
         written
             .await
             .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "the peer accepts no data"))?
+    }
+}
+
+/// Tries the addresses in order. A silent one holds up the next only for a moment (RFC 8305).
+async fn connect_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
+    let (mut waiting, mut tries) = (addresses.iter(), FuturesUnordered::new());
+    loop {
+        tries.extend(waiting.next().map(TcpStream::connect));
+        tokio::select! {
+            tried = tries.next() => match tried {
+                Some(Err(_)) if waiting.len() + tries.len() > 0 => {}
+                Some(tried) => return tried,
+                None => return Err(io::Error::other("its name has no address")),
+            },
+            () = sleep(NEXT_ADDRESS), if waiting.len() > 0 => {}
+        }
     }
 }
 

@@ -278,6 +278,13 @@ impl Introduction {
         words.starts_with(&format!("member {} has disk ", self.own))
     }
 
+    /// Whether a refusal is [`RefusedPeer::OtherEpoch`] or [`RefusedPeer::WrongMember`]: a server of
+    /// this cluster runs there, which was restored or has replaced a founder.
+    pub(super) fn shows_survivor(words: &str) -> bool {
+        words.starts_with("the refused server is of cluster epoch ")
+            || words.starts_with("a handshake for member ")
+    }
+
     /// Reads and checks the acceptor's answer.
     pub(super) async fn on_answer(
         self: &Arc<Self>,

@@ -40,6 +40,8 @@ struct State {
     is_up: bool,
     /// When it was first tried, or last lost.
     lost_at: Option<Instant>,
+    /// Since when its connection has brought no answer. TCP keeps such a one for minutes.
+    doubted_at: Option<Instant>,
     /// How often the vital lane has connected. Connections from before may be dead without knowing
     /// it.
     renewals: u64,
@@ -73,11 +75,23 @@ impl Path {
         }
     }
 
-    /// For how long the vital lane has had no connection.
+    /// For how long the vital lane has had no connection that gets through.
     pub(crate) fn down_for(&self) -> Duration {
         let state = self.state.borrow();
-        let lost_at = state.lost_at.filter(|_| !state.is_up);
-        lost_at.map_or(Duration::ZERO, |it| it.elapsed())
+        let since = if state.is_up {
+            state.doubted_at
+        } else {
+            state.lost_at
+        };
+        since.map_or(Duration::ZERO, |it| it.elapsed())
+    }
+
+    /// Notes whether the vital lane's question has waited too long.
+    pub(super) fn set_doubt(&self, is_doubted: bool) {
+        self.state.send_if_modified(|state| {
+            state.doubted_at = is_doubted.then(|| state.doubted_at.unwrap_or_else(Instant::now));
+            false
+        });
     }
 
     /// Whether the peer answers. A frozen one keeps its connection, so this asks it.
@@ -109,7 +123,7 @@ impl Path {
     pub(super) fn renew(&self, process: Option<u64>) {
         self.state.send_modify(|state| {
             (state.is_up, state.process) = (true, process);
-            state.renewals += 1;
+            (state.renewals, state.doubted_at) = (state.renewals + 1, None);
             (state.is_refused, state.is_gone) = (false, false);
         });
     }
@@ -144,7 +158,7 @@ impl Path {
     pub(super) fn lose(&self) {
         self.state.send_modify(|state| {
             if std::mem::take(&mut state.is_up) {
-                state.lost_at = Some(Instant::now());
+                state.lost_at = state.doubted_at.or(Some(Instant::now()));
             }
         });
     }
@@ -235,6 +249,16 @@ mod tests {
         let is_hint = |input: &Input| matches!(input, Input::PeerGone { .. });
         let vital = round.vital.iter();
         vital.filter(|waiting| is_hint(&waiting.input)).count()
+    }
+
+    #[test]
+    fn a_connection_without_answers_counts_as_down() {
+        let path = Path::new(ReplicaId(2), Arc::new(Inbox::new()));
+        path.renew(None);
+        path.set_doubt(true);
+        assert!(path.down_for() > Duration::ZERO);
+        path.set_doubt(false);
+        assert_eq!(path.down_for(), Duration::ZERO);
     }
 
     #[test]

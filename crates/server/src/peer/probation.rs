@@ -22,25 +22,33 @@ impl Answers {
 
 /// Shared by the diallers to all peers.
 #[derive(Debug)]
-pub(crate) struct Probation(watch::Sender<Answers>);
+pub(crate) struct Probation {
+    answers: watch::Sender<Answers>,
+    /// Whether this server would found the cluster, not join it.
+    pub(super) is_founder: bool,
+}
 
 impl Probation {
     /// Lasts until these peers were asked.
-    pub(crate) fn new(awaited: BTreeSet<ReplicaId>) -> Self {
+    pub(crate) fn new(awaited: BTreeSet<ReplicaId>, is_founder: bool) -> Self {
         let had_other_disk = false;
-        Self(watch::Sender::new(Answers {
+        let answers = watch::Sender::new(Answers {
             awaited,
             had_other_disk,
-        }))
+        });
+        Self {
+            answers,
+            is_founder,
+        }
     }
 
     pub(super) fn is_over(&self) -> bool {
-        self.0.borrow().allow_sending()
+        self.answers.borrow().allow_sending()
     }
 
     /// A peer has answered, cannot be reached, or is no member any more.
     pub(crate) fn note(&self, peer: ReplicaId, had_other_disk: bool) {
-        self.0.send_modify(|answers| {
+        self.answers.send_modify(|answers| {
             if answers.awaited.remove(&peer) && had_other_disk {
                 answers.had_other_disk = true;
                 tracing::error!(
@@ -53,7 +61,7 @@ impl Probation {
 
     /// Waits until this server may send. If it had another disk, that is never.
     pub(super) async fn over(&self) {
-        let mut answers = self.0.subscribe();
+        let mut answers = self.answers.subscribe();
         let over = answers.wait_for(Answers::allow_sending);
         over.await.expect("self holds the sender");
     }

@@ -98,6 +98,10 @@ impl Pulse {
         Some(state.asked? + state.patience())
     }
 
+    pub(super) fn is_doubted(&self) -> bool {
+        self.doubted_at().is_some_and(|at| at <= Instant::now())
+    }
+
     /// Waits until the connection is in doubt.
     pub(super) async fn doubted(&self) {
         loop {

@@ -60,9 +60,9 @@ impl Ask {
             })
         });
         let is_stuck = self.are_commits_stalled(status);
-        // A peer's warning may be about a cut link or a lagging server. While a server is down, all
+        // A peer's warning may be about a cut link or a lagging server. While a voter is down, all
         // have one.
-        let is_doubtful = up.len() == members.len()
+        let is_doubtful = (configuration.voters().iter()).all(|id| up.contains(id))
             && (up.iter()).any(|id| self.peer_warns(*id) || links::is_unreachable(&self.api, *id));
         let survives = |lost| {
             let is_left = |id| {
