@@ -272,5 +272,6 @@ fn a_server_that_lags_sends_agents_and_holders_of_new_leases_elsewhere() {
     let request = "POST /v3/lease/keepalive HTTP/1.0\r\nContent-Length: 8\r\n\r\n{\"ID\":7}";
     stream.write_all(request.as_bytes()).unwrap();
     stream.read_to_string(&mut answer).unwrap();
-    assert!(answer.contains("waiting for the applied index"), "{answer}");
+    // Clients go elsewhere on UNAVAILABLE. Its text depends on whether this server has led.
+    assert!(answer.contains(r#""grpc_code":14"#), "{answer}");
 }

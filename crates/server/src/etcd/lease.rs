@@ -22,10 +22,12 @@ use crate::publish::Version;
 
 /// etcd's limit for TTLs, in seconds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
-/// Concurrent keep-alives of one stream. Answers keep their order.
+/// Concurrent keep-alives of one stream. Answers keep their order, but for leases that are ending.
 const KEEP_ALIVES_TOGETHER: usize = 256;
-/// How long to wait until it is known whether a session ends, in steps of [`ENDING_STEP`].
-const ENDING_STEPS_MAX: usize = 100;
+/// How long to wait until it is known whether a session ends, in steps of [`ENDING_STEP`]. That
+/// takes an apply, which may be slow, so later answers pass this one after a few steps.
+const ENDING_STEPS_MAX: usize = 1_200;
+const ENDING_STEPS_IN_ORDER: usize = 4;
 const ENDING_STEP: Duration = Duration::from_millis(50);
 /// How long a keep-alive waits for this server to catch up; a tenth if it is known to lag.
 const CATCH_UP_MAX: Duration = Duration::from_millis(500);
@@ -96,11 +98,17 @@ impl Etcd {
         (tokio::time::timeout(limit, reached).await).map_err(|_| errors::behind())
     }
 
-    /// Keeps a lease alive and returns its TTL; 0 if there is no such lease.
-    async fn keep_alive(&self, caller: &Caller, id: i64) -> Result<i64, Status> {
-        for _ in 0..ENDING_STEPS_MAX {
+    /// Keeps a lease alive and returns its TTL; 0 if there is no such lease, and `None` if it is
+    /// still ending after `steps`.
+    async fn keep_alive(
+        &self,
+        caller: &Caller,
+        id: i64,
+        steps: usize,
+    ) -> Result<Option<i64>, Status> {
+        for _ in 0..steps {
             let Some(session) = self.session(caller, id).await? else {
-                return Ok(0);
+                return Ok(Some(0));
             };
             if self.api.publisher.version().state.is_ownerless(session) {
                 let (api, user) = (self.api.clone(), caller.principal.clone());
@@ -110,13 +118,13 @@ impl Etcd {
             }
             let call = Call::KeepAlive { session, seq: 0 };
             match self.api.calls.call(call).await {
-                Answer::KeptAlive { ttl_ms, .. } => return Ok(seconds(ttl_ms)),
+                Answer::KeptAlive { ttl_ms, .. } => return Ok(Some(seconds(ttl_ms))),
                 // This server may lag, and show a lease that ended and whose id was granted again.
                 Answer::SessionGone { .. } => {
                     let now = self.newest_unless_lagging().await?;
                     let found = now.state.session(session.id);
                     if found.is_none_or(|found| found.key == session) {
-                        return Ok(0);
+                        return Ok(Some(0));
                     }
                 }
                 Answer::Refused(Refusal::SessionEnding) => tokio::time::sleep(ENDING_STEP).await,
@@ -125,7 +133,7 @@ impl Etcd {
                 other => unreachable!("a keep-alive was answered with {other:?}"),
             }
         }
-        Err(errors::timed_out())
+        Ok(None)
     }
 
     /// Milliseconds until a session expires, from the leader's memory.
@@ -196,9 +204,21 @@ impl Lease for Etcd {
         let answers = request.into_inner().map(move |request| {
             let shared = Arc::clone(&shared);
             async move {
-                let (etcd, caller) = &*shared;
                 let id = request?.id;
-                let ttl = etcd.keep_alive(caller, id).await?;
+                let (etcd, caller) = &*shared;
+                let ttl = etcd.keep_alive(caller, id, ENDING_STEPS_IN_ORDER).await?;
+                Ok::<_, Status>((shared, id, ttl))
+            }
+        });
+        let answers = answers.buffered(KEEP_ALIVES_TOGETHER).map(|tried| {
+            async move {
+                let (shared, id, mut ttl) = tried?;
+                let (etcd, caller) = &*shared;
+                if ttl.is_none() {
+                    // Boxed, so that the usual answer takes no room for it.
+                    ttl = Box::pin(etcd.keep_alive(caller, id, ENDING_STEPS_MAX)).await?;
+                }
+                let ttl = ttl.ok_or_else(errors::timed_out)?;
                 Ok(pb::LeaseKeepAliveResponse {
                     header: Some(etcd.header(etcd.revision_now())),
                     id,
@@ -208,13 +228,13 @@ impl Lease for Etcd {
         });
         // The first error ends the stream, as in etcd.
         let mut failed = false;
-        let answers = answers
-            .buffered(KEEP_ALIVES_TOGETHER)
-            .take_while(move |answer| {
+        let answers = answers.buffer_unordered(KEEP_ALIVES_TOGETHER).take_while(
+            move |answer: &Result<_, Status>| {
                 let go_on = !failed;
                 failed |= answer.is_err();
                 std::future::ready(go_on)
-            });
+            },
+        );
         Ok(Response::new(Box::pin(answers)))
     }
 

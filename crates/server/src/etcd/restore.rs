@@ -23,6 +23,10 @@ impl Etcd {
 
     /// Returns once locks may be granted.
     pub(super) async fn await_old_holders(&self) {
+        if self.restore_wait_ms() > 0 {
+            // A restarted server may show a wait that ended long ago.
+            let _ = self.api.contact.caught_up().await;
+        }
         let left_ms = self.restore_wait_ms();
         if left_ms > 0 {
             let first = || Instant::now() + Duration::from_millis(left_ms);

@@ -87,9 +87,11 @@ impl Meter {
         };
         if kind == Kind::KeepAlive {
             let counted = match self.admission.open_keep_alive(&self.keep_alive_bytes) {
-                Ok(counted) => counted,
+                Ok(counted) => Arc::new(counted),
                 Err(refusal) => return refuse(refusal),
             };
+            // For a WebSocket, which outlasts its response.
+            request.extensions_mut().insert(Arc::clone(&counted));
             // The body owns this closure, and so the count, until the stream ends.
             let hold = move |error: axum::Error| {
                 let _counted = &counted;

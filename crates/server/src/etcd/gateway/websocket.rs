@@ -19,11 +19,13 @@ use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use super::body::BYTES_MAX;
-use crate::admission::ORIGIN;
+use crate::admission::{Counted, ORIGIN};
 use crate::http::meter::Meter;
 
 /// The subprotocol before the token, which is confirmed to the caller.
 const PROTOCOL: &str = "Bearer";
+/// The library's default is 128 KiB, which each idle socket would keep.
+const READ_BYTES: usize = 4 << 10;
 
 /// Upgrades a connection. `answer` sees its messages as a request body that is still being sent.
 pub(super) async fn serve<F>(
@@ -44,9 +46,12 @@ where
     let token = token(&parts.headers);
     let principal = parts.extensions.remove::<Principal>();
     let meter = parts.extensions.remove::<Arc<Meter>>();
+    let counted = parts.extensions.remove::<Arc<[Counted; 2]>>();
     let origin = ORIGIN.try_get().unwrap_or_default();
     let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(BYTES_MAX);
+    let upgrade = upgrade.read_buffer_size(READ_BYTES);
     upgrade.on_upgrade(async move |socket| {
+        let _counted = counted;
         let (mut told, said) = socket.split();
         let (said, left) = values(said);
         let mut request = Request::new(Body::from_stream(said));
