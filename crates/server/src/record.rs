@@ -5,7 +5,7 @@ pub(crate) mod exchange;
 pub(crate) mod keeper;
 pub(crate) mod notes;
 mod removal;
-mod repair;
+pub(crate) mod repair;
 mod retention;
 
 use std::collections::BTreeMap;

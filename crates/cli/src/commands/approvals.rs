@@ -181,6 +181,6 @@ pub(super) fn overridden(made: &Override) -> String {
     } = made;
     let at = at(*at_ms);
     format!(
-        "OVERRIDDEN: {by} made change {number} of {asked_by} without approval at {at} UTC: {what}. Reason: {reason}"
+        "OVERRIDDEN: {by} allowed change {number} of {asked_by} without approval at {at} UTC: {what}. Reason: {reason}"
     )
 }

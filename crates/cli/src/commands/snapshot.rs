@@ -1,6 +1,7 @@
 //! `quorate snapshot`: saves the state to a file, and starts a new cluster from it.
 
 use std::io::Write;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -172,7 +173,7 @@ impl Aside {
         let mut aside = file.as_os_str().to_owned();
         aside.push(".part");
         let aside = PathBuf::from(aside);
-        let out = std::fs::File::create(&aside)?;
+        let out = create_locked(&aside)?;
         Ok(Self {
             names: Some((aside, file)),
             out,
@@ -200,6 +201,26 @@ impl Aside {
         self.names = None;
         synced
     }
+}
+
+/// Creates or empties a file, unless another process is writing it.
+fn create_locked(path: &Path) -> std::io::Result<std::fs::File> {
+    let mut options = std::fs::File::options();
+    let out = options
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path)?;
+    // Some file systems have no locks.
+    let is_locked = matches!(out.try_lock(), Err(std::fs::TryLockError::WouldBlock));
+    // The other may have renamed it between the two calls.
+    let own = out.metadata()?.ino();
+    if is_locked || !std::fs::metadata(path).is_ok_and(|it| it.ino() == own) {
+        return Err(std::io::Error::other(
+            "another command is writing it; wait for that, or choose another name",
+        ));
+    }
+    out.set_len(0).map(|()| out)
 }
 
 impl Drop for Aside {
@@ -349,5 +370,22 @@ impl RestoreArgs {
             restored.waits
         );
         context.done(&done, &sentence)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_writer_is_refused_and_harms_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("backup");
+        let mut first = Aside::create(&file).unwrap();
+        first.out.write_all(b"whole").unwrap();
+        assert!(Aside::create(&file).is_err());
+        first.keep().unwrap();
+        drop(Aside::create(&file).unwrap());
+        assert_eq!(std::fs::read(&file).unwrap(), b"whole");
     }
 }

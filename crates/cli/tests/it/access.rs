@@ -175,7 +175,10 @@ fn a_grave_change_waits_for_another_persons_approval() {
     by("amy", &now).fails(1, "lacks the role `admin`");
     by("ada", &now).ok();
     let status = by("otto", &["status"]).ok();
-    assert!(status.contains("OVERRIDDEN: ada made change"), "{status}");
+    assert!(
+        status.contains("OVERRIDDEN: ada allowed change"),
+        "{status}"
+    );
     assert!(status.contains("it fills the disk"), "{status}");
 }
 

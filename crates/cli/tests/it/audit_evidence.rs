@@ -118,6 +118,8 @@ fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
             .contains("download a snapshot")
     );
     (0..3).for_each(|it| cluster.kill_server(it));
+    // The items are enough.
+    fs::remove_file(cluster.data_dir(0).join("record/hashes-0")).unwrap();
     let state = file(&cluster, "state");
     run(quorate()
         .args([

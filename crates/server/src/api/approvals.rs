@@ -238,6 +238,11 @@ impl ApiState {
         if let Some(change) = change {
             let made = self.make_asked(&change).await;
             made.map_err(|mut error| {
+                let call = format!(
+                    "change {} of the members: {}",
+                    request.number, error.message
+                );
+                self.note_refused(&caller.principal, &call);
                 error.message = format!(
                     "the change was approved, and then refused; ask for it again: {}",
                     error.message
@@ -274,7 +279,12 @@ impl ApiState {
                 .await?;
             outcome.map_err(|rejection| super::refusal::of_rejection(&rejection))?;
         }
-        let configuration = self.make_members(change, request.dry_run).await?;
+        let made = self.make_members(change, request.dry_run).await;
+        if let (Err(error), false) = (&made, request.dry_run) {
+            let call = format!("the change of the members: {}", error.message);
+            self.note_refused(&caller.principal, &call);
+        }
+        let configuration = made?;
         Ok(members::membership(&configuration))
     }
 }

@@ -55,6 +55,7 @@ impl RescuedLog {
         if let Some(due) = keys.due_from(&key) {
             keys.endorse(&key.public(), due);
         }
+        crate::record::repair::rebuild_hashes(&files)?;
         let earlier = unbroken_from(&files).and_then(|it| files.frontier_before(it));
         Ok(Self {
             checkpoint: Checkpoint::of(data_dir.identity().cluster, state.record_tree()).sign(&key),

@@ -31,6 +31,8 @@ pub(crate) struct Keeper {
     recorder: Recorder,
     /// The files that were found right, by their first item.
     checked: BTreeMap<u64, (Span, [FileStamp; 2])>,
+    /// No peer has items before this one.
+    fetched_back_to: u64,
 }
 
 /// The items that one file must have, or that lie before the first file.
@@ -67,6 +69,7 @@ impl Keeper {
             fetcher,
             recorder,
             checked: BTreeMap::new(),
+            fetched_back_to: 0,
         }
     }
 
@@ -157,8 +160,32 @@ impl Keeper {
                 until = until.max(items.end);
             }
         }
+        self.fetch_back(&reader, expired, young).await?;
         blocking(&reader, move |it| delete_expired(it, until, young)).await?;
         Ok(self.find_damage(&reader, expired).await?.is_empty())
+    }
+
+    /// Copies earlier items that a former retention or a wrong clock may have let go, but that the
+    /// current one keeps. It is no damage if no peer has them.
+    async fn fetch_back(
+        &mut self,
+        reader: &RecordReader,
+        expired: WallTime,
+        young: WallTime,
+    ) -> Result<(), StorageError> {
+        let first = blocking(reader, move |it| it.first_kept(expired)).await;
+        if first == 0 || first == self.fetched_back_to {
+            return Ok(());
+        }
+        let is_expired = first + ITEMS_KEPT_MIN <= reader.tree.size()
+            && blocking(reader, move |it| it.is_older(first, young)).await;
+        if !is_expired
+            && !self.fetcher.repair_items(reader, 0..first).await?
+            && self.fetcher.silent.is_empty()
+        {
+            self.fetched_back_to = first;
+        }
+        Ok(())
     }
 
     fn warn(&self, numbers: &Range<u64>, part: &str) {

@@ -42,6 +42,11 @@ impl Denials {
 impl ApiState {
     pub(crate) fn note_denied(&self, user: &Principal, call: &str) {
         self.metrics.calls_denied.increment(1);
+        self.note_refused(user, call);
+    }
+
+    /// Also for a change of the members, which the audit log has from before it was tried.
+    pub(crate) fn note_refused(&self, user: &Principal, call: &str) {
         let state = &self.publisher.version().state;
         if state.is_recorded() && state.has_planners() {
             self.denials.add(Some(user.clone()), call, 1);

@@ -36,6 +36,21 @@ fn hash_items(reader: &RecordReader, range: Range<u64>) -> Vec<Hash> {
     hashes
 }
 
+/// Rewrites a stopped server's hashes from its items, if that gives the state's root.
+pub(crate) fn rebuild_hashes(reader: &RecordReader) -> Result<(), StorageError> {
+    let size = reader.tree.size();
+    let mut hashes = reader.folder.read_hashes(0, 0, size);
+    for (hash, of_item) in hashes.iter_mut().zip(hash_items(reader, 0..size)) {
+        if of_item != MISSING_HASH {
+            *hash = of_item;
+        }
+    }
+    match extended(Frontier::default(), &hashes) == reader.tree {
+        true => reader.folder.write_hashes(0, &hashes),
+        false => Ok(()),
+    }
+}
+
 impl Fetcher {
     async fn hashes_from(&mut self, reader: &RecordReader, source: Source, from: u64) -> Vec<Hash> {
         let count = HASHES_TOGETHER.min(reader.tree.size() - from);
