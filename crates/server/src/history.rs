@@ -115,6 +115,7 @@ impl History {
         {
             tracing::warn!(%error, "cannot save the history for `quorate advise`");
         }
+        quorate_storage::inherit_owner(&self.path);
     }
 
     /// How long a node had been silent when it lost a tenure at this time.
@@ -144,7 +145,13 @@ impl History {
     }
 
     /// Two confirmed keep-alives of one stream were so far apart.
-    pub(crate) fn note_keep_alive(&self, session: SessionId, ttl_ms: u64, gap: Duration) {
+    pub(crate) fn note_keep_alive(
+        &self,
+        session: SessionId,
+        ttl_ms: u64,
+        gap: Duration,
+        node: impl FnOnce() -> Option<NodeName>,
+    ) {
         let mut events = lock(&self.events);
         let gap_ms = gap.as_millis() as u64;
         if (ttl_ms / 4 * 3..ttl_ms).contains(&gap_ms) {
@@ -155,6 +162,7 @@ impl History {
                     LateKeepAlive {
                         at_ms,
                         session,
+                        node: node(),
                         ttl_ms,
                         gap_ms,
                     },

@@ -163,7 +163,10 @@ impl OsDisk {
     /// What the system says: a parent is missing, a file is in the way, permissions.
     pub fn open(path: &Path) -> io::Result<Self> {
         match fs::create_dir(path) {
-            Ok(()) => sync_parent(path)?,
+            Ok(()) => {
+                inherit_owner(path);
+                sync_parent(path)?;
+            }
             // Perhaps an earlier process of ours died before it synced the name. If somebody else
             // made the directory, we may not be allowed to sync its parent.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
@@ -219,7 +222,7 @@ fn open_dir(path: &Path) -> io::Result<OwnedFd> {
 }
 
 /// Gives a file that root has made to the user of its directory, who must be able to open it.
-pub(crate) fn inherit_owner(path: &Path) {
+pub fn inherit_owner(path: &Path) {
     if rustix::process::geteuid().is_root()
         && let Some(Ok(directory)) = path.parent().map(rustix::fs::stat)
     {

@@ -28,7 +28,7 @@ mod snapshot_store;
 
 pub use backup::{BackupCheck, BackupError, BackupWriter, pack_backup, unpack_backup};
 pub use data_dir::{DataDir, Identity};
-pub use disk::{Disk, DiskFile, OsDisk, OsFile, read_kept};
+pub use disk::{Disk, DiskFile, OsDisk, OsFile, inherit_owner, read_kept};
 pub use error::{STATE_DIFFERS, StorageError};
 pub use log::{FileLog, LogOptions};
 pub use log_store::{LogStore, Record, Recovered, Vote};

@@ -21,8 +21,8 @@ import {
 /** @import {Page} from "../api.js" */
 /**
  * @typedef {{number: number, title: string, by: string, at_ms: number, status: string,
- *   paused?: string, steps: number, steps_done: number, is_over: boolean,
- *   is_cancelled: boolean}} Operation
+ *   paused?: string, steps: number, steps_done: number, steps_succeeded: number,
+ *   steps_skipped: number, is_over: boolean, is_cancelled: boolean}} Operation
  * @typedef {{stage: string, step: {run: string, arguments: string[]}, status: string,
  *   node: string | null, said: string}} Step
  * @typedef {{number: number, what: string, by: string, left_ms: number, approvals: number,
@@ -41,7 +41,8 @@ const progress = (it) => [
     value: String(it.steps_done),
     "aria-label": "Steps done",
   }),
-  `${it.steps_done} of ${it.steps} steps`,
+  `${it.steps_succeeded} of ${it.steps} steps`,
+  it.steps_skipped > 0 ? `, ${it.steps_skipped} skipped` : "",
 ];
 
 /** @param {Page<Operation>} page */

@@ -389,7 +389,9 @@ impl<'a> NodeStream<'a> {
             .filter(|it| *it > SILENCE_MIN);
         match (self.api.publisher.version().state.session(id), silence) {
             (Some(_), None) => return,
-            (Some(session), Some(silence)) => history.note_keep_alive(id, session.ttl_ms, silence),
+            (Some(session), Some(silence)) => {
+                history.note_keep_alive(id, session.ttl_ms, silence, || session.node.clone());
+            }
             (None, _) => {}
         }
         history.note_connected_at_end(id);
@@ -598,11 +600,10 @@ impl<'a> NodeStream<'a> {
                 if let Response::KeptAlive { ttl_ms, .. } = response
                     && let Some(before) = self.kept_at.replace(std::time::Instant::now())
                 {
-                    self.api.history.note_keep_alive(
-                        self.cursor.session().id,
-                        ttl_ms,
-                        before.elapsed(),
-                    );
+                    let (id, api) = (self.cursor.session().id, &self.api);
+                    let node = || api.publisher.version().state.session(id)?.node.clone();
+                    api.history
+                        .note_keep_alive(id, ttl_ms, before.elapsed(), node);
                 }
                 match response {
                     Response::KeptAlive {

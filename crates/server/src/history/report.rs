@@ -148,12 +148,15 @@ impl Expiry {
 }
 
 /// A keep-alive that came just in time.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LateKeepAlive {
     /// When.
     pub at_ms: u64,
     /// Its session.
     pub session: SessionId,
+    /// Its session's node.
+    #[serde(default)]
+    pub node: Option<NodeName>,
     /// Its session's TTL.
     pub ttl_ms: u64,
     /// The time since the one before.
@@ -256,8 +259,14 @@ impl ApiState {
             AutoCompaction::Off => None,
             AutoCompaction::Period(period) => Some(period),
             AutoCompaction::Revisions(kept) => {
-                let has_enough = self.publisher.version().state.kv().revision() > kept;
-                has_enough.then_some(crate::etcd::COUNT_INTERVAL)
+                let version = self.publisher.version();
+                let (kv, quota) = (version.state.kv(), self.history.quota_bytes);
+                if kv.revision() > kept {
+                    return Some(crate::etcd::COUNT_INTERVAL);
+                }
+                // If so many revisions do not fit, the first compaction never comes.
+                let bytes = (kv.size_bytes() / kv.revision().max(1)).saturating_mul(kept);
+                (bytes >= quota?).then_some(Duration::from_hours(super::HOURS_MAX as u64))
             }
         }
     }
@@ -291,7 +300,9 @@ impl ApiState {
         let is_vital = |region: &String| {
             let survives = |id| members.get(&id).is_none_or(|it| it.region != *region);
             !(configuration.has_election_quorum(survives)
-                && configuration.has_commit_quorum(survives))
+                && configuration.has_commit_quorum(survives)
+                && (configuration.voters().iter())
+                    .any(|id| survives(*id) && !configuration.is_witness(*id)))
         };
         let regions = members.values().map(|it| it.region.clone());
         regions

@@ -114,7 +114,9 @@ pub(super) fn start(
     if !variable("OTEL_TRACES_SAMPLER_ARG").is_none_or(is_ratio) {
         return Err("OTEL_TRACES_SAMPLER_ARG must be a number from 0 to 1, such as 0.01".into());
     }
-    let runtime = tokio::runtime::Builder::new_current_thread()
+    // Between exports, its thread notices when the collector closes the connection.
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
         .enable_all()
         .build()?;
     let built = {

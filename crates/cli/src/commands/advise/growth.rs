@@ -59,13 +59,17 @@ fn forecast(
         .collect();
     let &(now_ms, used) = points.last()?;
     let usage = format!("{} of {} are in use", size(used as f64), size(limit as f64));
-    // Growth may have begun late in the samples. A rise that an earlier one exceeds is a sawtooth.
+    // Growth may have begun late in the samples. A rise that an earlier one exceeds is a sawtooth,
+    // unless that one came near the limit.
+    let nearly_full = limit / 100 * NEARLY_FULL_PERCENT;
     let spans = std::iter::successors(Some(now_ms.saturating_sub(points[0].0)), |it| Some(it / 2));
     let growth = spans
         .take_while(|it| *it >= span_ms_min)
-        .find_map(|span_ms| {
+        .filter_map(|span_ms| {
             let from = points.partition_point(|it| it.0 < now_ms - span_ms);
-            points[..from].iter().all(|it| it.1 < used).then_some(())?;
+            let peak = points[..from].iter().map(|it| it.1).max();
+            peak.is_none_or(|it| it < used || it >= nearly_full)
+                .then_some(())?;
             let rate = steady_rate(&points[from..])?;
             let left_ms = limit.checked_sub(used)? as f64 / rate;
             let evidence = format!(
@@ -74,16 +78,16 @@ fn forecast(
                 time(span_ms)
             );
             let is_near = left_ms <= HORIZON_MS.min(span_ms as f64 * REACH);
-            (is_near && outruns_compaction(report, span_ms, left_ms as u64)).then(|| {
-                (
-                    format!("runs out in about {}", time(left_ms as u64)),
-                    evidence,
-                )
-            })
+            (is_near && outruns_compaction(report, span_ms, left_ms as u64))
+                .then_some((left_ms as u64, evidence))
         });
-    growth.or_else(|| {
-        (used >= limit / 100 * NEARLY_FULL_PERCENT).then(|| ("is full, or nearly".into(), usage))
-    })
+    // After the load has risen, the shorter spans are right.
+    match growth.min_by_key(|it| it.0) {
+        Some((left_ms, evidence)) => {
+            Some((format!("runs out in about {}", time(left_ms)), evidence))
+        }
+        None => (used >= nearly_full).then(|| ("is full, or nearly".into(), usage)),
+    }
 }
 
 fn quota(report: &Report) -> Option<Advice> {
@@ -197,6 +201,8 @@ mod tests {
         );
         assert!(advice(|_| 600).unwrap().contains("nearly"));
         assert!(advice(|minute| 100 + 5 * minute.saturating_sub(185)).is_some());
+        let sped_up = advice(|minute| 30 + minute + 9 * minute.saturating_sub(170));
+        assert!(sped_up.unwrap().contains("minutes"));
         assert_eq!(advice(|minute| 100 + minute % 60), None);
         assert_eq!(advice(|minute| 100 + minute % 20), None);
         assert_eq!(advice(|minute| if minute < 120 { 50 } else { 400 }), None);

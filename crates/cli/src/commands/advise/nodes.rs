@@ -102,20 +102,19 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
 
 /// Pauses that end just in time cost no session, but `contend` has stopped its command by then.
 fn nearly_expires(ttl_ms: u64, reports: &[Report], nodes: &[NodeView]) -> Option<Advice> {
-    let live: BTreeMap<_, _> = nodes
+    let concerned: BTreeSet<_> = nodes
         .iter()
-        .filter_map(|it| Some((it.session?.id, &it.spec.name)))
+        .filter(|it| it.session.is_some() && it.ttl_ms == ttl_ms)
+        .map(|it| &it.spec.name)
+        .collect();
+    let mut late: Vec<_> = (reports.iter().flat_map(|it| &it.events.late_keep_alives))
+        .filter(|it| it.ttl_ms == ttl_ms)
+        .filter_map(|it| Some((it, *concerned.get(it.node.as_ref()?)?)))
         .collect();
     // One incident shows at all servers.
-    let of_server = |report: &Report| {
-        let late = report
-            .events
-            .late_keep_alives
-            .iter()
-            .filter(|it| it.ttl_ms == ttl_ms);
-        Vec::from_iter(late.filter_map(|it| Some((it.gap_ms, *live.get(&it.session)?))))
-    };
-    let gaps = reports.iter().map(of_server).max_by_key(Vec::len)?;
+    late.sort_by_key(|(it, _)| it.at_ms);
+    late.dedup_by(|(next, _), (one, _)| next.at_ms <= one.at_ms + next.gap_ms / 2);
+    let gaps = Vec::from_iter(late.iter().map(|(it, node)| (it.gap_ms, node)));
     let better = ttl_for(covering(gaps.iter().map(|it| it.0).collect())?);
     Some(Advice {
         code: "ttl_too_short",
