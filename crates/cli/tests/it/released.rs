@@ -196,8 +196,11 @@ fn gaps_that_began_at_level_2_are_named() {
     let fixture = Fixture::new("8fac92f-busy", Some("ada"));
     let server = fixture.serve(2);
     // After an outage, level 2 dates its items by the old clock for up to a second.
+    let mut weight = 1;
     eventually("items have the right date", || {
-        fixture.run("group update jobs/2 --weight 2").ok();
+        weight += 1;
+        let update = format!("group update jobs/2 --weight {weight}");
+        fixture.run(&update).ok();
         let recent = fixture.run("audit all --since 1m").ok();
         recent.contains("jobs/2").then_some(())
     });
