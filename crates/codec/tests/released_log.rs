@@ -171,8 +171,9 @@ fn the_same_commands_store_data_and_no_sentence_at_level_3() {
         let mut raised = state.clone();
         raised.note_feature_level(FeatureLevel(3));
         let (outcome, events) = apply(&mut raised, &encoded);
-        // A retry gets the answer that level 2 has stored.
-        if outcome != apply(&mut state, &encoded).0 {
+        // A retry gets the answer that level 2 has stored, and a denial has no message.
+        let is_denied = matches!(outcome, Err(quorate_coord::Rejection::Denied { .. }));
+        if outcome != apply(&mut state, &encoded).0 && !is_denied {
             texts.add_refusals(&raised, &outcome);
         }
         texts.add_audit_items(&raised, &events);

@@ -372,7 +372,17 @@ impl World {
                     self.persist(server, write);
                 }
             }
-            Output::Send { to, message } => self.send(server, server_of(to), message),
+            Output::Send { to, message } => {
+                // A witness's snapshot has no data, and is sent like any message.
+                if matches!(
+                    message,
+                    PeerMessage::Consensus(Message::SnapshotChunk { .. })
+                ) {
+                    let running = self.running(server).expect("it is running");
+                    running.has_sent_snapshot = true;
+                }
+                self.send(server, server_of(to), message);
+            }
             Output::SendAfterPersist { write, to, message } => {
                 let acknowledges = matches!(
                     message,

@@ -388,8 +388,7 @@ fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss()
         weight,
         ..plain()
     };
-    let groups = vec![(group("db"), spec(2, 1))];
-    world.by("otto", Command::CreateGroups { groups }).unwrap();
+    world.create("db", spec(2, 1));
     let update = |spec| Command::UpdateGroup {
         group: group("db"),
         spec,
@@ -468,7 +467,7 @@ fn no_handover_is_revoked_within_a_second_while_forced_transfers_need_approvals(
         node: node("n1"),
         admission: quorate_types::NodeAdmission::Draining,
     };
-    world.by("otto", drain).unwrap();
+    world.apply(drain).unwrap();
     world.advance(999);
     world.check("hasty", quorate_types::Phase::Draining, Some(holder));
     world.advance(1);

@@ -24,6 +24,8 @@ struct Asked {
     by: String,
     command: Command,
     rule: ApprovalRule,
+    /// The approvals that are enough even if it has its possible side effect.
+    approvals_max: u32,
     on: String,
     until: ClusterTime,
     approved_by: BTreeSet<String>,
@@ -243,7 +245,8 @@ impl Approvals {
             (Ok(_), Some(_)) => return Some("nobody approved it"),
             (Err(Rejection::NeedsApproval { change, .. }), _) => {
                 let possible = side_effect(command).filter(|_| has_effects && roles.is_on());
-                let Some(rule) = needed.or(possible.and_then(rule_of)) else {
+                let possible = possible.and_then(rule_of);
+                let Some(rule) = needed.or(possible) else {
                     return Some("it needs no approval");
                 };
                 let by = envelope.principal.to_string();
@@ -252,6 +255,7 @@ impl Approvals {
                     by,
                     command: command.clone(),
                     rule,
+                    approvals_max: rule.approvals.max(possible.map_or(0, |it| it.approvals)),
                     on: on.to_owned(),
                     until,
                     approved_by: BTreeSet::new(),
@@ -284,8 +288,17 @@ impl Approvals {
                 }
                 asked.approved_by.insert(caller.to_owned());
                 let approvals = asked.approved_by.iter().filter(|user| may(user)).count();
-                let is_enough = approvals >= asked.rule.approvals as usize;
-                if is_made != is_enough {
+                // It may have come to cut a tenure since it was asked for.
+                let cuts = side_effect(&asked.command).filter(|it| *it == Action::ForcedTransfer);
+                let further = cuts.and_then(|it| self.rules.get(&it));
+                asked.approvals_max = asked
+                    .approvals_max
+                    .max(further.map_or(0, |it| it.approvals));
+                let is_wrong = match is_made {
+                    true => approvals < asked.rule.approvals as usize,
+                    false => approvals >= asked.approvals_max as usize,
+                };
+                if is_wrong {
                     return Some("the approvals are counted wrongly");
                 }
                 self.made += u64::from(is_made);
