@@ -140,7 +140,8 @@ pub enum Outage {
     Stopped(String),
     /// It may take writes.
     Unknown(String),
-    /// Like `Unknown`, but it still shows what it has, as when its disk is full.
+    /// It rejects commands, for example with a full disk, but its state can still be read. As with
+    /// `Unknown`, assume that it may take writes.
     Refusing {
         /// Its error.
         why: String,

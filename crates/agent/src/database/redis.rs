@@ -42,7 +42,7 @@ pub(super) struct Redis {
     pid: Option<u32>,
     /// The `run_id` of the last observation. Orders are not applied to a restarted server.
     run: String,
-    /// What the server showed during this order, if it refuses writes.
+    /// The server's state, if it answered the current order with an error such as `MISCONF`.
     refusing: Option<Box<Observation>>,
 }
 

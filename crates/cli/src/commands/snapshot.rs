@@ -213,7 +213,7 @@ fn create_locked(path: &Path) -> std::io::Result<std::fs::File> {
         .open(path)?;
     // Some file systems have no locks.
     let is_locked = matches!(out.try_lock(), Err(std::fs::TryLockError::WouldBlock));
-    // The other may have renamed it between the two calls.
+    // Another process may have renamed the file between our open and our lock.
     let own = out.metadata()?.ino();
     if is_locked || !std::fs::metadata(path).is_ok_and(|it| it.ino() == own) {
         return Err(std::io::Error::other(

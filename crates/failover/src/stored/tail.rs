@@ -58,7 +58,7 @@ impl Stored {
             (None, _) => {
                 // After a cold start that would be every replica, and none might have room to save.
                 let is_continued = theirs.iter().any(|it| it.token == last);
-                // It has been running since it had a position in the set's history.
+                // The database once had a known position, and has not restarted since.
                 let was_placed = copy.origin.is_none();
                 last > FencingToken::ZERO
                     && last < token

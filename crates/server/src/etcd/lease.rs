@@ -22,7 +22,7 @@ use crate::publish::Version;
 
 /// etcd's limit for TTLs, in seconds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
-/// Concurrent keep-alives of one stream. Answers keep their order, but for leases that are ending.
+/// Concurrent keep-alives of one stream. Answers keep their order, unless a lease is ending.
 const KEEP_ALIVES_TOGETHER: usize = 256;
 /// How long to wait until it is known whether a session ends, in steps of [`ENDING_STEP`]. That
 /// takes an apply, which may be slow, so later answers pass this one after a few steps.
@@ -215,7 +215,7 @@ impl Lease for Etcd {
                 let (shared, id, mut ttl) = tried?;
                 let (etcd, caller) = &*shared;
                 if ttl.is_none() {
-                    // Boxed, so that the usual answer takes no room for it.
+                    // Boxing this rare wait keeps the future of every other answer small.
                     ttl = Box::pin(etcd.keep_alive(caller, id, ENDING_STEPS_MAX)).await?;
                 }
                 let ttl = ttl.ok_or_else(errors::timed_out)?;

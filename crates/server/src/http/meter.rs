@@ -90,7 +90,7 @@ impl Meter {
                 Ok(counted) => Arc::new(counted),
                 Err(refusal) => return refuse(refusal),
             };
-            // For a WebSocket, which outlasts its response.
+            // A WebSocket stays open after the upgrade response ends, so it holds the count too.
             request.extensions_mut().insert(Arc::clone(&counted));
             // The body owns this closure, and so the count, until the stream ends.
             let hold = move |error: axum::Error| {

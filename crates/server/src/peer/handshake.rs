@@ -278,8 +278,9 @@ impl Introduction {
         words.starts_with(&format!("member {} has disk ", self.own))
     }
 
-    /// Whether a refusal is [`RefusedPeer::OtherEpoch`] or [`RefusedPeer::WrongMember`]: a server of
-    /// this cluster runs there, which was restored or has replaced a founder.
+    /// Whether a refusal shows that this cluster already exists: the peer was restored from a
+    /// snapshot, or has replaced a founding member. This matches the messages of
+    /// [`RefusedPeer::OtherEpoch`] and [`RefusedPeer::WrongMember`], so do not reword those.
     pub(super) fn shows_survivor(words: &str) -> bool {
         words.starts_with("the refused server is of cluster epoch ")
             || words.starts_with("a handshake for member ")

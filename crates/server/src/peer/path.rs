@@ -40,7 +40,7 @@ struct State {
     is_up: bool,
     /// When it was first tried, or last lost.
     lost_at: Option<Instant>,
-    /// Since when its connection has brought no answer. TCP keeps such a one for minutes.
+    /// Since when a probe's answer is overdue. TCP keeps a dead connection open for minutes.
     doubted_at: Option<Instant>,
     /// How often the vital lane has connected. Connections from before may be dead without knowing
     /// it.
@@ -86,7 +86,7 @@ impl Path {
         since.map_or(Duration::ZERO, |it| it.elapsed())
     }
 
-    /// Notes whether the vital lane's question has waited too long.
+    /// Records whether the peer's answer to a liveness probe on the vital lane is overdue.
     pub(super) fn set_doubt(&self, is_doubted: bool) {
         self.state.send_if_modified(|state| {
             state.doubted_at = is_doubted.then(|| state.doubted_at.unwrap_or_else(Instant::now));

@@ -45,7 +45,8 @@ impl ApiState {
         self.note_refused(user, call);
     }
 
-    /// Also for a change of the members, which the audit log has from before it was tried.
+    /// Records a refused call. Membership changes need this, since they are logged before they are
+    /// tried.
     pub(crate) fn note_refused(&self, user: &Principal, call: &str) {
         let state = &self.publisher.version().state;
         if state.is_recorded() && state.has_planners() {

@@ -36,7 +36,8 @@ fn hash_items(reader: &RecordReader, range: Range<u64>) -> Vec<Hash> {
     hashes
 }
 
-/// Rewrites a stopped server's hashes from its items, if that gives the state's root.
+/// Recomputes the hash files of a stopped server from its audit items. Writes them only if the
+/// result matches the root hash in the server's state.
 pub(crate) fn rebuild_hashes(reader: &RecordReader) -> Result<(), StorageError> {
     let size = reader.tree.size();
     let mut hashes = reader.folder.read_hashes(0, 0, size);
