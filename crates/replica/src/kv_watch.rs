@@ -477,7 +477,7 @@ impl<W: Clone> KvWatches<W> {
             compacted,
             found,
         } = caught;
-        let mut notices = Vec::new();
+        let (mut notices, mut busiest) = (Vec::new(), None);
         for (key, events) in found {
             // Cancelled in the meantime; the queue has the answer to that.
             let Some(watch) = self.watches.get_mut(&key) else {
@@ -489,6 +489,9 @@ impl<W: Clone> KvWatches<W> {
                 notices.push(KvNotice::Compacted { id, compacted });
                 continue;
             }
+            // Watches with few events are cheaper together, since they share the scan.
+            let revisions = (through + 1).saturating_sub(watch.filter.next_revision);
+            let is_busy = events.len() as u64 > revisions / 4;
             if !events.is_empty() {
                 watch.quiet = false;
                 notices.push(KvNotice::Events {
@@ -504,8 +507,11 @@ impl<W: Clone> KvWatches<W> {
                 self.index.insert(&watch.keys, key);
                 self.behind -= 1;
                 self.stream(stream).behind.remove(&key);
+            } else if is_busy {
+                busiest = Some(key);
             }
         }
+        self.stream(stream).end_piece(busiest);
         self.answer_progress(stream);
         notices
     }

@@ -7,6 +7,10 @@ use super::{KvEvent, KvNotice, WatchKey};
 
 /// Answers to a client's requests that may wait. Then the client is no longer read from.
 pub(super) const ANSWERS_MAX: usize = 256;
+/// From this many watches that are behind, one with many events catches up alone.
+const CROWD: usize = 8;
+/// How many pieces it gets before the others get one.
+const SOLO_PIECES: u32 = 256;
 
 /// # Invariants
 /// - The counts are those of the events in `queue`.
@@ -20,6 +24,8 @@ pub(super) struct Stream<W> {
     pub(super) behind: BTreeSet<WatchKey>,
     /// The last watch that had its turn to catch up.
     turn: WatchKey,
+    /// The watch that catches up alone, and how many pieces it has left.
+    solo: Option<(WatchKey, u32)>,
     id_next: i64,
     pub(super) queue: VecDeque<KvNotice>,
     pub(super) queued_bytes: usize,
@@ -37,6 +43,7 @@ impl<W> Stream<W> {
             watches: BTreeMap::new(),
             behind: BTreeSet::new(),
             turn: WatchKey(0),
+            solo: None,
             id_next: 0,
             queue: VecDeque::new(),
             queued_bytes: 0,
@@ -66,6 +73,10 @@ impl<W> Stream<W> {
 
     /// The next watches to catch up, at most `most`, in turn.
     pub(super) fn next_behind(&mut self, most: usize) -> Vec<WatchKey> {
+        self.solo = self.solo.filter(|(key, _)| self.behind.contains(key));
+        if let Some((key, _)) = self.solo {
+            return vec![key];
+        }
         let after = (Bound::Excluded(self.turn), Bound::Unbounded);
         let keys: Vec<_> = self
             .behind
@@ -78,6 +89,19 @@ impl<W> Stream<W> {
             self.turn = *last;
         }
         keys
+    }
+
+    /// Ends a piece. `busiest` is the newest watch that got many events, and is still behind.
+    ///
+    /// Side by side, hundreds of such watches would all miss their deadlines. The newest has the
+    /// most time left.
+    pub(super) fn end_piece(&mut self, busiest: Option<WatchKey>) {
+        let pieces = match self.solo {
+            Some((_, left)) => left - 1,
+            None if self.behind.len() >= CROWD => SOLO_PIECES,
+            None => 0,
+        };
+        self.solo = busiest.filter(|_| pieces > 0).map(|key| (key, pieces));
     }
 
     /// The bytes and number of the events in the queue.

@@ -817,3 +817,35 @@ fn a_large_revision_is_read_for_one_of_its_many_watches_at_a_time() {
         |it: &KvNotice| matches!(it, KvNotice::Events { events, .. } if events.len() == 5_000);
     assert!(told.len() == 20 && told.iter().all(is_whole));
 }
+
+/// Lets 300 watches of a key catch up with 5,000 revisions, of which every `step`th changes that
+/// key. Returns how many finish first, and after how many events.
+fn served_until_one_is_synced(step: usize) -> (usize, usize) {
+    let mut log = Log::new();
+    for at in 0..5_000 {
+        log.write(&[(if at % step == 0 { "a" } else { "b" }, Some("1"))]);
+    }
+    let (mut hub, stream) = hub(&log);
+    let from_start = KvWatchSpec {
+        start_revision: 1,
+        ..spec("a", "")
+    };
+    (0..300).for_each(|_| hub.create(stream, &from_start, log.revision));
+    let mut sent = 0;
+    while hub.stats().behind == 300 {
+        let caught = hub.take(stream).catch_up.unwrap().scan(&log);
+        sent += caught.found.values().map(Vec::len).sum::<usize>();
+        hub.settle(caught);
+    }
+    let synced = 300 - hub.stats().behind;
+    drain(&mut hub, stream, &log);
+    assert_eq!(hub.stats().behind, 0);
+    (synced, sent)
+}
+
+#[test]
+fn busy_watches_of_a_stream_catch_up_one_by_one_and_quiet_ones_together() {
+    let (synced, sent) = served_until_one_is_synced(1);
+    assert!(synced == 1 && sent < 30_000, "{synced} after {sent} events");
+    assert_eq!(served_until_one_is_synced(100), (300, 300 * 50));
+}
