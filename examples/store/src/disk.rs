@@ -88,8 +88,8 @@ impl ReplicaStorage for Disk {
 
     fn delete(&self, shard: &ShardKey) -> io::Result<()> {
         // A former leader may return only after another node has got its replica.
-        if self.path(shard).exists()
-            && let Ok(log) = Log::open(&self.path(shard))
+        let log = self.path(shard).exists().then(|| self.open(shard));
+        if let Some(log) = log.transpose()?
             && let Some(range) = log.own_tenure()
             && !self.tails.save(shard, range, log.tail(range.fork))
         {

@@ -464,8 +464,16 @@ async fn remove(context: &Context, args: &NodeArgs) -> anyhow::Result<u8> {
         has_left,
     )
     .await?;
+    let tails = context.client()?.divergences(Some(&node)).await?;
+    let first = match tails.iter().find(|it| it.tail.state.is_open()) {
+        Some(open) => format!(
+            "it has the writes of divergence {0}, so see `quorate divergence show {0}` first, then ",
+            open.id
+        ),
+        None => String::new(),
+    };
     let said = format!(
-        "{node} has left `{}`; stop its agent and its Redis, and run `quorate op forget {node}`",
+        "{node} has left `{}`; {first}stop its agent and its Redis, and run `quorate op forget {node}`",
         set.name
     );
     context.done(

@@ -466,3 +466,50 @@ fn a_restart_that_waits_for_a_returning_node_runs_only_once_its_tail_is_saved() 
     let seen = std::fs::read_to_string(set.nodes[old].home.join("seen")).unwrap();
     assert!(seen.contains("tail.json"), "{seen}");
 }
+
+#[test]
+fn expired_key_that_the_check_reads_counts_as_changed() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("enable-debug-command yes\n", "");
+    commands(&set, 0, "rpush user:cart a b; wait 2 0");
+    let others = String::from_iter((0..20).map(|it| format!("set user:{it} 1;")));
+    let (old, new) = diverge(&mut set, &format!("{others}rpush user:cart c"));
+    let check = "if changes[1].key == 'user:3' then redis.call('EXISTS', 'user:cart') end";
+    std::fs::write(set.nodes[old].home.join("check.lua"), check).unwrap();
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    commands(&set, new, "debug set-active-expire 0");
+    // Like a time from before the fork, this one is not in the stream.
+    let unreplicated =
+        "eval \"redis.set_repl(redis.REPL_NONE) redis.call('pexpire', 'user:cart', 1)\" 0";
+    commands(&set, new, unreplicated);
+    divergence(&set, &["merge", "1"]).ok();
+    let held = divergence(&set, &["export", "1", "--held"]).ok();
+    assert!(held.contains("changed since the fork"), "{held}");
+    assert_eq!(commands(&set, new, "exists user:cart; get user:19"), "0 1");
+}
+
+#[test]
+fn fraction_is_checked_as_it_was_written() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    // The first score is one step of a double too small.
+    let scores = "zadd n:a 21.48970526590887 m; zadd n:b 21.489705265908874 m; wait 2 0";
+    commands(&set, 0, scores);
+    let withdrawals = "zincrby n:a -21.489705265908874 m; zincrby n:b -21.489705265908874 m";
+    let (old, new) = diverge(&mut set, withdrawals);
+    let rules = "rule = [{ keys = '*', merge = 'add', min = 0 }]";
+    std::fs::write(set.nodes[old].home.join("rules.toml"), rules).unwrap();
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    let said = divergence(&set, &["merge", "1"]).ok();
+    assert!(
+        said.contains("1 merged") && said.contains("1 held"),
+        "{said}"
+    );
+    assert_eq!(commands(&set, new, "zcount n:a 0 30; zscore n:b m"), "1 0");
+}

@@ -47,6 +47,11 @@ local function is_precise(number)
   return number < 2 ^ 53 and number > -2 ^ 53
 end
 
+-- Whether a `SET` has `KEEPTTL`, the only option of one word that Redis replicates.
+local function keeps_time(edit)
+  return edit.last == edit.first + 3
+end
+
 local SETS_EXPIRY = { PEXPIREAT = true, PERSIST = true }
 
 -- Sets the edit's `before` and `after`. Returns a reason if it cannot be applied.
@@ -75,7 +80,7 @@ local function propose(edit, numbers)
   if before and edit.action == 'add' then
     after = before + after
   elseif before and edit.action == 'max' and before >= after then
-    local sets_time = name == 'SET' and edit.last ~= edit.first + 3 -- not KEEPTTL
+    local sets_time = name == 'SET' and not keeps_time(edit)
     local leaders = sets_time and call('PEXPIRETIME', edit.key) or -1
     edit.renews = leaders >= 0 and leaders < (tonumber(edit.expires) or math.huge)
     edit.keeps_value, edit.is_outbid = true, before > after
@@ -84,7 +89,7 @@ local function propose(edit, numbers)
     after = math.max(before, after)
   end
   if not (is_precise(before or 0) and is_precise(edit.operand) and is_precise(after)) then
-    return 'the value is not a number below 2^53'
+    return 'the value is not a number below 2^53, or not an integer where the command needs one'
   end
   edit.before, edit.after, numbers[edit.cell] = before, after, after
 end
@@ -179,7 +184,7 @@ local function apply(edit)
   local gets_time = expires and call('EXISTS', edit.key) == 0
   if expires and not gets_time and ARGV[edit.first] == 'SET' then
     call('SET', edit.key, ARGV[edit.first + 2], 'KEEPTTL')
-    return call('PEXPIREAT', edit.key, edit.expires, 'GT')
+    return keeps_time(edit) or call('PEXPIREAT', edit.key, edit.expires, 'GT')
   end
   -- A large value is freed in the background.
   if ARGV[edit.first] == 'DEL' then return call('UNLINK', edit.key) end
@@ -199,6 +204,11 @@ local function commit(ledger, offset, verdict, edits)
       break
     end
   end
+  -- The next check may read a key that has expired. Its deletion must not count as this write's.
+  if check then
+    select_db('0')
+    call('HSET', ledger, 'end', offset)
+  end
   return verdict
 end
 
@@ -206,7 +216,9 @@ local function merge(at, edits, held)
   local ledger, offset, verdict = ARGV[at], ARGV[at + 1], ARGV[at + 2]
   select_db('0')
   local known = call('HGET', ledger, offset)
-  if known and (#known == 1 or verdict ~= 'd') then return known end
+  if known and (known:sub(1, 1) ~= 'h' or verdict ~= 'd') then return known end
+  -- The reason says which changes stay applied.
+  if known and not is_dry_run then return commit(ledger, offset, 'd' .. known:sub(2), edits) end
   if verdict == '' then verdict = decide(edits, held) end
   if #verdict > 1 or verdict == 'h' then return verdict end
   if not is_dry_run then return commit(ledger, offset, verdict, edits) end
@@ -224,7 +236,7 @@ while ARGV[at] do
   end
   local verdict = merge(at, edits, held)
   -- A write with edits was discarded by another node's copy of the tail.
-  if verdict == 'd' or verdict:sub(1, 1) == 'h' then
+  if verdict:find('^[dh]') then
     for _, edit in ipairs(edits) do held[edit.id] = true end
   end
   verdicts[#verdicts + 1], at = verdict, next_at

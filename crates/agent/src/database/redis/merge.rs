@@ -10,7 +10,7 @@ use quorate_client::divergence::{
 use quorate_client::{DataPosition, ShardKey};
 use tokio::sync::watch;
 
-use super::commands::{growth_bytes, is_linear, ledger_entry, ledger_key, merging};
+use super::commands::{LEDGER_PREFIX, growth_bytes, is_linear, ledger_entry, ledger_key, merging};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{Info, in_time};
 use crate::database::Published;
@@ -186,7 +186,7 @@ fn verdict_of(reply: &Frame) -> Verdict {
             Outcome::Superseded,
             "the leader's value or expiry time is higher",
         ),
-        ("d", _) => Verdict::new(Outcome::Discarded, ""),
+        ("d", reason) => Verdict::new(Outcome::Discarded, reason.trim()),
         (_, reason) => Verdict::new(Outcome::Held, reason),
     }
 }
@@ -242,10 +242,13 @@ impl RedisTarget {
         };
         stream.keep_alive().await?;
         while stream.offset < end {
-            // The script records each write in the ledger before it applies it.
+            // The script records each write in the ledger before it applies it. With a check, it
+            // also marks the write's end there.
             let mut is_own = false;
             for mut change in stream.next().await? {
-                is_own = ledger_entry(&change).map_or(is_own, |it| self.scope.contains(it));
+                if change.key.0.starts_with(LEDGER_PREFIX.as_bytes()) {
+                    is_own = ledger_entry(&change).is_some_and(|it| self.scope.contains(it));
+                }
                 if change.db == UNKNOWN_DB {
                     make_unknown(&mut change);
                 }

@@ -16,6 +16,7 @@ use crate::resp::{Connection, Frame, Pipeline, text_of};
 const LOOK_BACK_BYTES: u64 = 4 << 20;
 /// Expiry times are fetched in one round trip for each chunk of the stream.
 const CHUNK_BYTES: u64 = 16 << 10;
+const LOOKUPS_TOGETHER: usize = 10_000;
 /// Without the fence, only the pause keeps writes out if the agent dies before it parks the server.
 const UNFENCED_PAUSE: std::time::Duration = std::time::Duration::from_hours(365 * 24);
 /// `PEXPIRETIME` of a key that does not exist.
@@ -151,9 +152,12 @@ impl Source {
         let (unknown, changes) =
             changes.split_at_mut(changes.partition_point(|it| it.db == UNKNOWN_DB));
         unknown.iter_mut().for_each(|it| make_unknown(it));
-        let times = self
-            .expiry_times(changes.iter().map(|it| (it.db, &it.key)))
-            .await?;
+        let mut times = Vec::new();
+        // One transaction may have more keys than Redis can look up within a timeout.
+        for part in changes.chunks(LOOKUPS_TOGETHER) {
+            let keys = part.iter().map(|it| (it.db, &it.key));
+            times.extend(self.expiry_times(keys).await?);
+        }
         for (change, time) in changes.iter_mut().zip(times) {
             match time {
                 None => make_unknown(change),
