@@ -207,7 +207,9 @@ fn print(findings: &Findings) -> anyhow::Result<()> {
         output::note(format!("note: advice may be incomplete without {why}"));
     }
     match (findings.has_enough_data, findings.advice.is_empty()) {
-        (true, true) => output::paragraph("nothing to change"),
+        (true, true) => output::paragraph(
+            "no advice: the history shows none of the problems in docs/guides/advice.md",
+        ),
         (true, false) => Ok(()),
         (false, _) => output::paragraph(
             "too little data to rule out further problems: that takes an hour of usual load, and all servers",

@@ -71,8 +71,14 @@ fn pauses_need_a_longer_ttl() {
     }
     let ttl = advised(&cluster, "ttl_too_short");
     assert!(findings(&cluster)["failovers"]["expired"]["leaderless_ms"].as_u64() >= Some(2_000));
+    // A restart under another name has not followed the advice.
+    let mut renamed = node(&cluster, "n2", "1s");
+    await_phase(&cluster, "n2", "active");
     short.kill();
     await_phase(&cluster, "n1", "vacant");
+    assert_eq!(advised(&cluster, "ttl_too_short"), ttl);
+    renamed.kill();
+    await_phase(&cluster, "n2", "vacant");
     let long = node(&cluster, "n1", &ttl);
     let tenure = await_phase(&cluster, "n1", "active");
     pause(&long, 1_800);
@@ -100,6 +106,7 @@ fn a_crash_loop_is_flapping_and_needs_no_longer_ttl() {
     eventually("n2 contends", || {
         run(&cluster, "why n1").contains("n2").then_some(())
     });
+    assert!(command(&cluster, "node_flaps").unwrap().contains("drain"));
     flapping.kill();
     eventually("n2 leads", || {
         run(&cluster, "why n1").contains("active, n2").then_some(())

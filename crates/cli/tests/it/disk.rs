@@ -207,8 +207,7 @@ async fn a_leader_whose_disk_stands_still_hands_over_and_says_so() {
     for other in [1, 2] {
         eventually("each console shows it", || {
             let overview = get(&cluster.endpoint(other), "/api/v1/overview");
-            (overview.contains("disk_stalled") && overview.contains(r#""survives_one_loss":false"#))
-                .then_some(())
+            overview.contains("disk_stalled").then_some(())
         });
     }
 

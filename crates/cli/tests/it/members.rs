@@ -510,6 +510,18 @@ fn a_witness_saves_a_snapshot_after_few_large_entries() {
 }
 
 #[test]
+fn the_only_full_server_beside_witnesses_cannot_be_drained() {
+    let mut all = Growing::start_with(2, &[]);
+    for old in ["s2", "s3"] {
+        let name = all.join(&["--witness"]);
+        all.wait_caught_up(&name);
+        all.step(&["member", "replace", old, "--with", &name, "--yes"]);
+    }
+    let drain = ["member", "drain", "s1", "--dry-run"];
+    assert_ne!(all.cluster.run(&drain).code, 0);
+}
+
+#[test]
 fn two_servers_and_a_witness_outlive_the_leader() {
     let flags = &["--snapshot-entries", "40", "--snapshot-retain", "5"];
     let mut all = Growing::start_with(1, flags);

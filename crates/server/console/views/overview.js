@@ -7,7 +7,7 @@ import { badge, banner, card, command, count, duration, table, url } from "../wi
  * @typedef {{name: string, address: string, region: string, role: string, is_up: boolean,
  *   is_drained: boolean, round_trip_us: number | null}} Server
  * @typedef {{servers: Server[], mode: string, mode_reasons: string[], version: string,
- *   quorum: {can_commit: boolean, survives_one_loss: boolean, term: number},
+ *   quorum: {can_commit: boolean, term: number},
  *   warnings: {message: string}[], groups: number, groups_leaderless: number,
  *   shards_under_replicated: number, shards_stuck: number, operations_running: number | null,
  *   operations_paused: number | null, approvals_waiting: number, divergences_open: number,
@@ -20,9 +20,6 @@ import { badge, banner, card, command, count, duration, table, url } from "../wi
 function backboneTiles(it) {
   const up = it.servers.filter((server) => server.is_up).length;
   const hasQuorum = it.quorum.can_commit && !it.meta.is_stale;
-  const margin = it.quorum.survives_one_loss
-    ? "survives the loss of any server"
-    : "losing a server can stop it";
   return [
     {
       title: "Servers up",
@@ -31,7 +28,7 @@ function backboneTiles(it) {
       tone: up < it.servers.length ? "bad" : "good",
     },
     hasQuorum
-      ? { title: "Quorum", value: "Yes", note: margin, tone: "good" }
+      ? { title: "Quorum", value: "Yes", note: "the servers have a leader", tone: "good" }
       : { title: "Quorum", value: "No", note: "as far as this server sees", tone: "bad" },
     it.mode === "normal"
       ? { title: "Mode", value: "Normal", note: "background work runs", tone: "good" }
@@ -133,6 +130,7 @@ export function overview(answer) {
     card(
       "Commands",
       command("Ask each server for its own warnings", "status"),
+      command("Check before you stop a server", "member drain NAME --dry-run"),
       command("See what to tune", "advise"),
     ),
   ];

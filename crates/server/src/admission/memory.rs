@@ -14,7 +14,7 @@ const SHORT_PERCENT: u64 = 65;
 const CRITICAL_PERCENT: u64 = 80;
 const EXHAUSTED_PERCENT: u64 = 87;
 /// What the deletion of a leased key adds to the history and to the versions in use.
-const EXPIRY_BYTES: u64 = 384;
+pub(crate) const EXPIRY_BYTES: u64 = 384;
 /// Version 1 of cgroups writes "no limit" as a number above this.
 const UNLIMITED: u64 = 1 << 60;
 

@@ -27,14 +27,14 @@ pub fn server_lags(id: ReplicaId, name: &str) -> Warning {
 }
 
 /// Whether this server leads, and another one answers but lacks entries that are 3 s old.
-pub(super) fn lags(api: &ApiState, status: &Status, id: ReplicaId) -> bool {
+fn lags(api: &ApiState, status: &Status, id: ReplicaId) -> bool {
     let due = api.history.old_log_end().min(status.last);
     status.progress.iter().any(|it| {
         it.id == id && it.matched < due && crate::clock::now().since(it.heard_at) < SILENCE_MAX
     })
 }
 
-pub(super) fn is_unreachable(api: &ApiState, id: ReplicaId) -> bool {
+fn is_unreachable(api: &ApiState, id: ReplicaId) -> bool {
     (api.peers.path(id)).is_some_and(|it| it.down_for() >= SILENCE_MAX)
 }
 

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use quorate_types::{Action, Cause, NodeName, Principal, SessionId};
+use quorate_coord::State;
+use quorate_types::{Action, Cause, GroupName, NodeAdmission, NodeName, Principal, SessionId};
 use quorate_wire::api::{ApiError, QuorumShape};
 use serde::{Deserialize, Serialize};
 
@@ -41,10 +42,15 @@ pub struct Report {
     pub syncs: Vec<(u64, u64)>,
     /// The regions without which the servers have no quorum.
     pub vital_regions: BTreeSet<String>,
+    /// For each node that has failed and is up again, a group that no other node could lead.
+    pub sole_contenders: BTreeMap<NodeName, Option<GroupName>>,
     /// Whether the sizes of the quorums were chosen by an operator.
     pub has_flexible_quorums: bool,
     /// The most voters in one region, and the number of all voters.
     pub region_voters: [usize; 2],
+    /// Whether there are witnesses, and all other voters are in one region.
+    #[serde(default)]
+    pub has_one_zone_with_state: bool,
 }
 
 /// The part of a history that is saved.
@@ -179,7 +185,7 @@ pub struct Sample {
     pub at_ms: u64,
     /// The key space with its history.
     pub key_space_bytes: u64,
-    /// The process's resident memory.
+    /// The process's resident memory, and what admission reserves for the end of leases.
     pub memory_bytes: u64,
 }
 
@@ -195,6 +201,23 @@ pub(super) fn sync_buckets(metrics: &str) -> Buckets {
         Some((us as u64, count.parse().ok()?))
     };
     metrics.lines().filter_map(bucket).collect()
+}
+
+fn sole_contenders(state: &State, events: &Events) -> BTreeMap<NodeName, Option<GroupName>> {
+    let is_open = |id: SessionId| {
+        let node = state
+            .session(id)
+            .and_then(|it| state.node(it.node.as_ref()?));
+        node.is_none_or(|it| it.admission == NodeAdmission::Open)
+    };
+    let failed = BTreeSet::from_iter(events.expiries.iter().map(|it| &it.node));
+    let of_node = |node: &NodeName| {
+        let own = state.node(node)?.session?;
+        let mut groups = state.groups_contended(own);
+        let sole = groups.find(|it| !it.contenders.keys().any(|id| *id != own && is_open(*id)));
+        Some((node.clone(), sole.map(|it| it.key.name.clone())))
+    };
+    failed.into_iter().filter_map(of_node).collect()
 }
 
 impl ApiState {
@@ -229,6 +252,7 @@ impl ApiState {
         samples.push(super::sampler::sample(self));
         Ok(Report {
             server: self.name.clone(),
+            sole_contenders: sole_contenders(&self.publisher.version().state, &events),
             events,
             samples,
             quota_bytes: self.history.quota_bytes,
@@ -251,6 +275,7 @@ impl ApiState {
                 QuorumShape::Flexible { .. }
             ),
             region_voters: self.region_voters(),
+            has_one_zone_with_state: self.has_one_zone_with_state(),
         })
     }
 
@@ -292,6 +317,15 @@ impl ApiState {
         }
         counts.retain(|region, _| !region.is_empty());
         [counts.into_values().max().unwrap_or(0), voters.len()]
+    }
+
+    fn has_one_zone_with_state(&self) -> bool {
+        let known = self.membership.borrow().clone();
+        let voters = known.configuration.voters();
+        let (witnesses, full): (Vec<_>, Vec<_>) = (known.members().iter())
+            .filter(|it| voters.contains(it.0))
+            .partition(|it| known.configuration.is_witness(*it.0));
+        !witnesses.is_empty() && full.iter().all(|it| it.1.region == full[0].1.region)
     }
 
     fn vital_regions(&self) -> BTreeSet<String> {

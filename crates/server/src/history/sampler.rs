@@ -7,6 +7,7 @@ use quorate_consensus::Role;
 use tokio::time::{Instant, sleep};
 
 use super::{EVENTS_MAX, LostElection, Sample, lock, push_bounded};
+use crate::admission::memory::EXPIRY_BYTES;
 use crate::api::ApiState;
 use crate::clock;
 
@@ -22,10 +23,12 @@ const TICK_MAX: Duration = Duration::from_millis(100);
 const AFTERMATH: Duration = Duration::from_secs(1);
 
 pub(super) fn sample(api: &ApiState) -> Sample {
+    let version = api.publisher.version();
+    let reserved = version.state.kv().leased_key_count() as u64 * EXPIRY_BYTES;
     Sample {
         at_ms: clock::wall().0,
-        key_space_bytes: api.publisher.version().state.kv().size_bytes(),
-        memory_bytes: crate::metrics::resident_bytes().unwrap_or(0),
+        key_space_bytes: version.state.kv().size_bytes(),
+        memory_bytes: crate::metrics::resident_bytes().unwrap_or(0) + reserved,
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_client::api::{NodeAdmission, NodeView};
 use quorate_server::history::{Expiry, Report};
+use quorate_types::{NodeName, SessionId};
 
 use super::{Advice, EVENTS_MIN, covering, time};
 
@@ -100,16 +101,41 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
     })
 }
 
+/// The nodes, and the newest session of each TTL.
+struct TtlsInUse<'a> {
+    nodes: BTreeMap<&'a NodeName, &'a NodeView>,
+    newest: BTreeMap<u64, SessionId>,
+}
+
+impl<'a> TtlsInUse<'a> {
+    fn of(nodes: &'a [NodeView]) -> Self {
+        let mut newest = BTreeMap::new();
+        for (ttl_ms, session) in nodes.iter().filter_map(|it| Some((it.ttl_ms, it.session?))) {
+            let id = newest.entry(ttl_ms).or_insert(session.id);
+            *id = session.id.max(*id);
+        }
+        let nodes = nodes.iter().map(|it| (&it.spec.name, it)).collect();
+        Self { nodes, newest }
+    }
+
+    /// Whether the node of a past session may still have its TTL. If the name is gone, any later
+    /// session may be the same service: a default name changes with each restart.
+    fn covers(&self, ttl_ms: u64, node: &NodeName, session: SessionId) -> bool {
+        let Some(newest) = self.newest.get(&ttl_ms) else {
+            return false;
+        };
+        match self.nodes.get(node) {
+            Some(node) => node.session.is_none() || node.ttl_ms == ttl_ms,
+            None => *newest > session,
+        }
+    }
+}
+
 /// Pauses that end just in time cost no session, but `contend` has stopped its command by then.
-fn nearly_expires(ttl_ms: u64, reports: &[Report], nodes: &[NodeView]) -> Option<Advice> {
-    let concerned: BTreeSet<_> = nodes
-        .iter()
-        .filter(|it| it.session.is_some() && it.ttl_ms == ttl_ms)
-        .map(|it| &it.spec.name)
-        .collect();
+fn nearly_expires(ttl_ms: u64, reports: &[Report], in_use: &TtlsInUse<'_>) -> Option<Advice> {
     let mut late: Vec<_> = (reports.iter().flat_map(|it| &it.events.late_keep_alives))
-        .filter(|it| it.ttl_ms == ttl_ms)
-        .filter_map(|it| Some((it, *concerned.get(it.node.as_ref()?)?)))
+        .filter_map(|it| Some((it, it.node.as_ref()?)))
+        .filter(|(it, node)| it.ttl_ms == ttl_ms && in_use.covers(ttl_ms, node, it.session))
         .collect();
     // One incident shows at all servers.
     late.sort_by_key(|(it, _)| it.at_ms);
@@ -172,7 +198,7 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
 }
 
 /// `expiries` are of one node.
-fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
+fn flapping(expiries: &[&Expiry], reports: &[Report], now_ms: u64) -> Option<Advice> {
     let recent: Vec<_> = expiries
         .iter()
         .filter(|it| it.at_ms + FLAP_WINDOW_MS > now_ms && pause_ms(it).is_none())
@@ -188,10 +214,19 @@ fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
         effect: "it is not elected until you have repaired and uncordoned it; run this while it is up, and only if its groups have another contender that may be elected".into(),
         command: format!("quorate node drain -- '{}'", node.as_str().replace('\'', r"'\''")),
     })?;
-    if !recent.last()?.was_alone {
-        return Some(advice);
-    }
-    Some(Advice { effect: "a group has no other contender, so do not drain it; a second contender takes over while this node is down".into(), command: "quorate contend GROUP -- COMMAND   # on another host".into(), ..advice })
+    // While the node is down, only its last failure tells.
+    let group = match reports.iter().find_map(|it| it.sole_contenders.get(node)) {
+        Some(Some(group)) => format!("group {group}"),
+        None if recent.last()?.was_alone => "a group".to_owned(),
+        Some(None) | None => return Some(advice),
+    };
+    Some(Advice {
+        effect: format!(
+            "{group} has no other contender, so do not drain it; a second contender takes over while this node is down"
+        ),
+        command: "quorate contend GROUP -- COMMAND   # on another host".into(),
+        ..advice
+    })
 }
 
 /// Draining several nodes could leave no contender, and their cause is probably a common one.
@@ -210,16 +245,12 @@ fn one_for_all(one: Advice, others: usize) -> Advice {
 /// `is_complete`: whether all servers have reported. Otherwise a pause may look like a crash.
 pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) -> Vec<Advice> {
     let expiries = merged(reports);
-    let current: BTreeMap<_, _> = nodes.iter().map(|it| (&it.spec.name, it)).collect();
-    let ttls_in_use: BTreeSet<_> = nodes
-        .iter()
-        .filter_map(|it| it.session.map(|_| it.ttl_ms))
-        .collect();
+    let in_use = TtlsInUse::of(nodes);
     let (mut by_ttl, mut by_node) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
     // Advice that has been followed is not given again.
     for expiry in &expiries {
-        let node = current.get(&expiry.node);
-        if ttls_in_use.contains(&expiry.ttl_ms)
+        let node = in_use.nodes.get(&expiry.node);
+        if in_use.newest.contains_key(&expiry.ttl_ms)
             && node.is_none_or(|it| it.session.is_none() || it.ttl_ms == expiry.ttl_ms)
         {
             by_ttl.entry(expiry.ttl_ms).or_default().push(expiry);
@@ -230,16 +261,13 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
         .iter()
         .filter(|(_, all)| {
             all.iter()
-                .any(|it| pause_ms(it).is_some() && current.contains_key(&it.node))
+                .any(|it| pause_ms(it).is_some() && in_use.covers(it.ttl_ms, &it.node, it.session))
         })
         .filter_map(|(ttl, it)| too_short(*ttl, it))
         .collect();
     if advice.is_empty() {
-        advice.extend(
-            ttls_in_use
-                .iter()
-                .filter_map(|it| nearly_expires(*it, reports, nodes)),
-        );
+        advice
+            .extend((in_use.newest.keys()).filter_map(|it| nearly_expires(*it, reports, &in_use)));
     }
     if is_complete {
         let now_ms = reports
@@ -266,7 +294,9 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
                     .count()
                     > 1
         });
-        let flaps = by_node.values().find_map(|it| flapping(it, now_ms));
+        let flaps = by_node
+            .values()
+            .find_map(|it| flapping(it, reports, now_ms));
         advice.extend(flaps.map(|it| one_for_all(it, by_node.len() - 1 + closed.len())));
     }
     advice

@@ -105,16 +105,21 @@ fn slow_disk(report: &Report) -> Option<Advice> {
         code: "slow_disk",
         problem: format!("the disk of server {} is slow", report.server),
         evidence: format!("{percent} % of its last {total} syncs took more than {}", time(us / 1_000)),
-        effect: "writes and failovers wait for a quorum's syncs; an SSD of its own takes about 1 ms".into(),
+        effect: "writes and failovers wait for a quorum's syncs; an SSD of its own takes about 1 ms. After a bulk load or a shortage of processor time, ask again with a later --since".into(),
         command: "quorate server --data-dir DIR ...   # stop it, and move its data to a faster disk first".into(),
     })
 }
 
 fn fragile_quorum(report: &Report) -> Option<Advice> {
+    const ADD_SERVER: &str = "quorate member add NEW PEER_ADDRESS CLIENT_ADDRESS --region ZONE   # start it, then: quorate member replace OLD --with NEW";
     let regions = Vec::from_iter(report.vital_regions.iter().cloned());
     let [in_one_region, voters] = report.region_voters;
     // No placement helps against some sizes of quorums, so those come first.
     let (effect, command) = match report.has_flexible_quorums {
+        _ if report.has_one_zone_with_state => (
+            "a witness cannot lead, so it takes a full server in a second zone; ask again then",
+            ADD_SERVER,
+        ),
         true if 2 * in_one_region < voters => (
             "with majorities in place of the flexible quorums, the cluster outlasts the loss of any one zone; commits may need more servers",
             "quorate member shape majority",
@@ -125,7 +130,7 @@ fn fragile_quorum(report: &Report) -> Option<Advice> {
         ),
         false => (
             "with fewer than half of the voters in each of three or more zones, the cluster outlasts the loss of any one",
-            "quorate member add NEW PEER_ADDRESS CLIENT_ADDRESS --region ZONE   # start it, then: quorate member replace OLD --with NEW",
+            ADD_SERVER,
         ),
     };
     (!regions.is_empty()).then(|| Advice {

@@ -8,7 +8,8 @@ use quorate_server::{peer_unreachable, server_lags};
 /// A warning, and the server that has it.
 pub(super) type Reported = (ReplicaId, Warning);
 
-/// Why no voter but `stopped` could lead enough others. `None` unless a warning shows that.
+/// Why no voter but `stopped` could lead enough others. `None` unless a warning or the
+/// members' kinds show that.
 pub(super) fn shortfall(
     members: &[ServerMember],
     shape: QuorumShape,
@@ -34,6 +35,9 @@ pub(super) fn shortfall(
     };
     if left().any(could_lead) {
         return None;
+    }
+    if left().next().is_some() && left().all(|it| it.witness) {
+        return Some("only witnesses would be left, and they cannot lead".into());
     }
     left().find_map(|one| {
         let lag = lags(one).then(|| format!("server {} is far behind", one.id));

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::groups::is_led;
 use super::{Answer, Ask};
-use crate::api::links::{self, SILENCE_MAX};
+use crate::api::links::SILENCE_MAX;
 use crate::api::{members, overload, shards, warnings};
 use crate::operation_watch::OperationHealth;
 
@@ -60,23 +60,8 @@ impl Ask {
             })
         });
         let is_stuck = self.are_commits_stalled(status);
-        // A peer's warning may be about a cut link or a lagging server. While a voter is down, all
-        // have one.
-        let is_doubtful = (configuration.voters().iter()).all(|id| up.contains(id))
-            && (up.iter()).any(|id| self.peer_warns(*id) || links::is_unreachable(&self.api, *id));
-        let survives = |lost| {
-            let is_left = |id| {
-                id != lost
-                    && up.contains(&id)
-                    && !is_stuck
-                    && !self.is_disk_stalled(status, id)
-                    && !links::lags(&self.api, status, id)
-            };
-            configuration.has_election_quorum(is_left) && configuration.has_commit_quorum(is_left)
-        };
         let quorum = json!({
             "has_leader": status.leader.is_some(),
-            "survives_one_loss": !is_doubtful && up.iter().copied().all(survives),
             "can_commit": status.leader.is_some() && !is_stuck,
             "term": status.term,
         });
