@@ -19,6 +19,7 @@ mod signals;
 mod watching;
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use quorate_agent::process;
 
@@ -28,16 +29,28 @@ use context::Context;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// How long a server or an agent tries to print the error that ends it.
+const ERROR_OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);
+
 fn main() -> ExitCode {
     let cli = args::parse();
+    let is_service = matches!(cli.command, Command::Server(_) | Command::Agent(_));
     match run(cli) {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
+            let code = hint::code_of(&error) as u8;
+            if is_service {
+                // A stalled reader of the log must not keep a failed service from restarting.
+                std::thread::spawn(move || {
+                    std::thread::sleep(ERROR_OUTPUT_TIMEOUT);
+                    std::process::exit(code.into());
+                });
+            }
             output::note(format!("error: {error:#}"));
             if let Some(hint) = hint::of(&error) {
                 output::note(format!("hint: {hint}"));
             }
-            ExitCode::from(hint::code_of(&error) as u8)
+            ExitCode::from(code)
         }
     }
 }
