@@ -70,8 +70,10 @@ impl RecoverArgs {
         let mut rescued = Rescued::read_before(&self.data_dir, stop_before).map_err(failure)?;
         if let Some(out) = &self.out {
             let shown = out.display();
-            if out.exists() {
-                return Err(Failure::new(Code::Conflict, format!("`{shown}` exists"))
+            let log_path = out.with_added_extension("audit.jsonl");
+            if let Some(taken) = [out, &log_path].into_iter().find(|it| it.exists()) {
+                let message = format!("`{}` exists", taken.display());
+                return Err(Failure::new(Code::Conflict, message)
                     .with_hint("nothing was done; choose another --out")
                     .into());
             }
@@ -84,11 +86,10 @@ impl RecoverArgs {
                 })
                 .map_err(|error| Failure::usage(format!("write `{shown}`: {error}")))?;
             if let Some(log) = &rescued.audit_log {
-                let path = out.with_added_extension("audit.jsonl");
-                output::note(match super::audit::export_rescued(log, &path) {
+                output::note(match super::audit::export_rescued(log, &log_path) {
                     Ok(extent) => format!(
                         "note: the new cluster begins a new audit log; the old one is in `{}`: {extent}",
-                        path.display()
+                        log_path.display()
                     ),
                     Err(error) => format!(
                         "WARNING: the audit log is not saved, so keep the data directory: {error:#}"

@@ -15,8 +15,6 @@ pub struct RescuedLog {
     pub checkpoint: String,
     /// The servers' keys.
     pub keys: KeyHistory,
-    /// The tree over the items before the first that is rescued: those up to the last gap.
-    pub earlier: Frontier,
     files: RecordReader,
     replayed: Vec<Vec<u8>>,
 }
@@ -55,19 +53,27 @@ impl RescuedLog {
         if let Some(due) = keys.due_from(&key) {
             keys.endorse(&key.public(), due);
         }
-        crate::record::repair::rebuild_hashes(&files)?;
-        let earlier = unbroken_from(&files).and_then(|it| files.frontier_before(it));
         Ok(Self {
             checkpoint: Checkpoint::of(data_dir.identity().cluster, state.record_tree()).sign(&key),
             keys,
-            earlier: earlier.unwrap_or_else(|| files.tree.clone()),
             files,
             replayed,
         })
     }
 
-    /// The items after [`earlier`](Self::earlier).
-    pub fn items(&self) -> impl Iterator<Item = Vec<u8>> {
-        read_on(&self.files, self.earlier.size()).chain(self.replayed.iter().cloned())
+    /// Repairs the hash files, and returns the tree over the items up to the last gap, which cannot
+    /// be rescued.
+    ///
+    /// # Errors
+    /// [`BootError`]: the hash files cannot be written.
+    pub fn repair(&self) -> Result<Frontier, BootError> {
+        crate::record::repair::rebuild_hashes(&self.files)?;
+        let earlier = unbroken_from(&self.files).and_then(|it| self.files.frontier_before(it));
+        Ok(earlier.unwrap_or_else(|| self.files.tree.clone()))
+    }
+
+    /// The items after the tree that [`repair`](Self::repair) has returned.
+    pub fn items(&self, earlier: &Frontier) -> impl Iterator<Item = Vec<u8>> {
+        read_on(&self.files, earlier.size()).chain(self.replayed.iter().cloned())
     }
 }

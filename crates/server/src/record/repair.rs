@@ -40,14 +40,17 @@ fn hash_items(reader: &RecordReader, range: Range<u64>) -> Vec<Hash> {
 /// result matches the root hash in the server's state.
 pub(crate) fn rebuild_hashes(reader: &RecordReader) -> Result<(), StorageError> {
     let size = reader.tree.size();
-    let mut hashes = reader.folder.read_hashes(0, 0, size);
-    for (hash, of_item) in hashes.iter_mut().zip(hash_items(reader, 0..size)) {
-        if of_item != MISSING_HASH {
-            *hash = of_item;
-        }
-    }
-    match extended(Frontier::default(), &hashes) == reader.tree {
-        true => reader.folder.write_hashes(0, &hashes),
+    // The hashes may not fit into memory, so they are computed twice.
+    let mut chunks = (0..size).step_by(HASHES_TOGETHER as usize).map(|from| {
+        let count = HASHES_TOGETHER.min(size - from);
+        let stored = reader.folder.read_hashes(0, from, count).into_iter();
+        let pairs = stored.zip(hash_items(reader, from..from + count));
+        let best = pairs.map(|(old, new)| if new == MISSING_HASH { old } else { new });
+        (from, Vec::from_iter(best))
+    });
+    let tree = (chunks.clone()).fold(Frontier::default(), |tree, it| extended(tree, &it.1));
+    match tree == reader.tree {
+        true => chunks.try_for_each(|(from, hashes)| reader.folder.write_hashes(from, &hashes)),
         false => Ok(()),
     }
 }

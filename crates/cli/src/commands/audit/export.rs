@@ -112,6 +112,8 @@ impl<'a> Export<'a> {
 /// A checkpoint, and the tree over the items before `from` and those that have expired.
 pub(super) async fn begin_at(client: &Client, from: u64) -> anyhow::Result<(String, Frontier)> {
     let log = summary(client).await?;
+    // Only an item has a proof, so a backup without news repeats the last one.
+    let from = from.saturating_sub((from == log.size).into());
     let from = from.max(log.complete_from);
     if from == 0 {
         return Ok((log.checkpoint, Frontier::default()));
@@ -164,13 +166,14 @@ pub(super) async fn export(context: &Context, path: &Path, from: u64) -> anyhow:
 
 /// Exports the log on a stopped member's disk, and says what it holds.
 pub(crate) fn export_rescued(log: &RescuedLog, path: &Path) -> anyhow::Result<String> {
-    let mut export = Export::begin(path, &Head::new(&log.checkpoint, &log.earlier, &log.keys))?;
-    let mut tree = log.earlier.clone();
-    log.items()
+    let earlier = log.repair()?;
+    let mut export = Export::begin(path, &Head::new(&log.checkpoint, &earlier, &log.keys))?;
+    let mut tree = earlier.clone();
+    log.items(&earlier)
         .try_for_each(|item| export.append(&mut tree, &item))?;
     check_root(&parse_checkpoint(&log.checkpoint)?, &tree)?;
     export.finish()?;
-    Ok(extent(log.earlier.size(), tree.size()))
+    Ok(extent(earlier.size(), tree.size()))
 }
 
 pub(super) async fn prove(context: &Context, number: u64, path: &Path) -> anyhow::Result<u8> {

@@ -241,7 +241,10 @@ impl VerifyArgs {
             history.is_none_or(|it| decode_history(it).is_some_and(|it| trust.extend(&it)));
         match trust.signer(note) {
             Ok(_) if !is_vouched => {
-                Err(changed("no trusted key vouches for all of `key_history`").into())
+                let message = "no trusted key vouches for all of `key_history`: it was changed, \
+                               or has keys that a restored cluster does not know";
+                let hint = "after a restore, pass the old cluster's key file as --keys";
+                Err(Failure::new(Code::Conflict, message).with_hint(hint).into())
             }
             Ok(key) if key.is_retired => Ok(format!("server {} with a RETIRED key", key.member)),
             Ok(key) => Ok(format!("server {}", key.member)),
