@@ -235,9 +235,13 @@ const DIAGNOSES: &[&str] = &[
     "/quorate.v1.Quorate/ListWarnings",
     "/quorate.v1.Quorate/Contract",
     "/etcdserverpb.Cluster/MemberList",
-    "/etcdserverpb.Maintenance/Alarm",
     "/etcdserverpb.Maintenance/Status",
-    "/etcdserverpb.Maintenance/Snapshot",
+];
+/// Streams of keep-alives. Without credentials they need not wait for a server to catch up: a
+/// delay could cost sessions, and they give no access to keys or groups.
+const KEEP_ALIVES: &[&str] = &[
+    "/quorate.v1.Quorate/Node",
+    "/etcdserverpb.Lease/LeaseKeepAlive",
 ];
 /// How long a refusal waits for this server to have all that is committed.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
@@ -248,12 +252,12 @@ fn shows_credentials(request: &Request) -> bool {
         || principal.is_some_and(|it| *it != crate::tls::anonymous())
 }
 
-/// Holds a caller with credentials back until this server has caught up after its start. Before
-/// that it has the users and roles of its last snapshot.
+/// Holds a caller back until this server has caught up after its start. Before that it has the
+/// users and roles of its last snapshot, in which access control may even be off.
 pub(crate) async fn await_rights(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
     let path = request.uri().path();
     if api.contact.has_caught_up()
-        || !shows_credentials(request)
+        || KEEP_ALIVES.contains(&path) && !shows_credentials(request)
         || needs(path).is_none_or(|it| it == Nothing)
         || DIAGNOSES.contains(&path)
         || witness::refusal(api).is_some()

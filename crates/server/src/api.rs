@@ -363,7 +363,9 @@ impl ApiState {
 
     /// Checks the right to change what is not part of the state.
     async fn allow_now(&self, caller: &Caller, action: Action) -> Result<(), ApiError> {
-        if self.publisher.version().state.is_guarded() {
+        // A server that lags may not know of access control yet. A leader must still be able to
+        // hand over while reads stall.
+        if action == Action::ChangeMembers || self.publisher.version().state.is_guarded() {
             self.read(caller, Freshness::default(), action, None)
                 .await?;
         }

@@ -127,6 +127,13 @@ impl Etcd {
         caller.check(version.state.auth(), AuthStore::check_admin)
     }
 
+    /// Like [`check_admin`](Self::check_admin), by the newest rights. For changes that the state
+    /// machine does not check itself.
+    pub(crate) async fn confirm_admin(&self, caller: &Caller) -> Result<(), Status> {
+        let version = self.read(caller, false).await?;
+        caller.check(version.state.auth(), AuthStore::check_admin)
+    }
+
     /// Refuses callers without a user, if authentication is on.
     pub(crate) fn check_known(&self, caller: &Caller) -> Result<(), Status> {
         let version = self.api.publisher.version();

@@ -7,6 +7,7 @@ use std::process::Stdio;
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::access::fed;
 use crate::harness::{eventually, free_ports, quorate, run};
 use crate::redis_set::{Node, Set, has_redis, module};
 use crate::tls::Authority;
@@ -727,4 +728,35 @@ fn stopped_agent_waits_for_drained_replicas_to_catch_up() {
     assert_eq!(set.redis(0, &["set", "last", "1"]), "OK");
     set.nodes[0].agent.as_ref().unwrap().signal(Signal::TERM);
     assert_eq!(set.redis(set.wait_primary(0), &["get", "last"]), "1");
+}
+
+#[test]
+fn primary_stops_when_its_agents_lose_their_last_role_or_their_user() {
+    if !has_redis() {
+        return;
+    }
+    for change in ["revoke db node db/", "remove-user db --yes"] {
+        let mut set = Set::prepare(3);
+        for role in ["ada admin", "db node db/"] {
+            let words = Vec::from_iter(["access", "grant"].into_iter().chain(role.split(' ')));
+            set.cluster.run(&words).ok();
+            let password = ["access", "set-password", words[2]];
+            fed(&mut set.cluster.quorate(&password), "pw").ok();
+        }
+        set.environment = vec![("QUORATE_USER", "db"), ("QUORATE_PASSWORD", "pw")];
+        set.create();
+        set.wait_well();
+        let access = |words: &str| {
+            let mut command = set.cluster.quorate(&["--user", "ada", "access"]);
+            run(command.env("QUORATE_PASSWORD", "pw").args(words.split(' '))).ok();
+        };
+        access("enable --yes");
+        set.write(set.wait_primary(usize::MAX), "before");
+        access(change);
+        eventually("no instance takes writes", || {
+            (0..3)
+                .all(|n| set.redis(n, &["set", "after", "1"]).contains("READONLY"))
+                .then_some(())
+        });
+    }
 }

@@ -1,10 +1,12 @@
 //! Two teams in one cluster: each keeps to its prefix, and approvals have no detours.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
 use crate::access::fed;
 use crate::audit::recorded;
-use crate::harness::{Cluster, Process, Said, eventually, run};
+use crate::harness::{Cluster, Process, Said, eventually, get, quorate, run};
 
 pub(crate) struct Teams(pub(crate) Cluster);
 
@@ -287,7 +289,7 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
     }
     let endpoints = set.cluster.endpoints().join(",");
     let by = |user, words: &str| {
-        let mut command = crate::harness::quorate();
+        let mut command = quorate();
         command
             .args([
                 "--endpoints",
@@ -368,4 +370,22 @@ fn changes_of_the_servers_need_the_approvals_of_their_effect() {
     teams.shows("member list", "west");
     let voter = teams.run("ada", "member add s4 127.0.0.1:9 127.0.0.1:10 --promote");
     voter.fails(4, "must approve it");
+}
+
+#[test]
+fn a_restarted_server_serves_no_stranger_by_the_rights_of_its_snapshot() {
+    let mut teams = Teams::start();
+    teams.run("ada", "access enable --yes").ok();
+    (0..3).for_each(|n| teams.0.kill_server(n));
+    teams.0.start_server(0);
+    let endpoint = teams.0.endpoint(0);
+    let address = endpoint.trim_start_matches("http://");
+    let mut stream = eventually("it listens", || TcpStream::connect(address).ok());
+    let watch = r#"{"create_request":{"key":"YQ=="}}"#;
+    let head = format!("host: {address}\r\ncontent-length: {}", watch.len());
+    write!(stream, "POST /v3/watch HTTP/1.1\r\n{head}\r\n\r\n{watch}").unwrap();
+    let mut status = [0; 12];
+    stream.read_exact(&mut status).unwrap();
+    assert_eq!(&status, b"HTTP/1.1 503");
+    assert!(get(&endpoint, "/.well-known/jwks.json").contains("has not caught up"));
 }

@@ -29,6 +29,9 @@ pub const APPROVED_WITHIN_MS: std::ops::RangeInclusive<u64> = 1_000..=30 * 24 * 
 pub const CHANGES_MAX: usize = 1_000;
 /// The same for one user from feature level 3 on, so that no team keeps the others from asking.
 const CHANGES_OF_USER_MAX: usize = 100;
+/// From feature level 3 on, a change counts once more for each this many bytes, which bounds the
+/// memory of those that wait.
+const CHANGE_BYTES: usize = 32 * 1024;
 /// How many overrides are remembered.
 pub const OVERRIDES_MAX: usize = 16;
 
@@ -49,6 +52,14 @@ pub enum AskedChange {
 }
 
 impl AskedChange {
+    /// How often it counts against the limits on waiting changes. Two of any size fit.
+    fn weight(&self) -> usize {
+        match self {
+            Self::Command(it) => (1 + it.size_bytes() / CHANGE_BYTES).min(CHANGES_OF_USER_MAX / 2),
+            Self::Members { .. } => 1,
+        }
+    }
+
     /// For people: what it would do.
     #[must_use]
     pub fn describe(&self) -> Message {
@@ -269,21 +280,18 @@ impl State {
                     .max(basis.is_some().into()),
             )
         } else {
-            let own = store.waiting.values().filter(|it| it.by == by).count();
-            if basis.is_some() && own >= CHANGES_OF_USER_MAX {
-                let limit = Message::WaitingChangesLimit {
-                    max: CHANGES_OF_USER_MAX as u64,
-                };
-                return Err(validate::beyond(Quantity::WaitingChanges, own + 1, limit));
+            let weight = |it: &AskedChange| if basis.is_some() { it.weight() } else { 1 };
+            let (mut own, mut all) = (weight(&change), weight(&change));
+            for waiting in store.waiting.values() {
+                let counted = weight(&waiting.change);
+                own += if waiting.by == by { counted } else { 0 };
+                all += counted;
             }
-            if store.waiting.len() >= CHANGES_MAX {
-                return Err(validate::beyond(
-                    Quantity::WaitingChanges,
-                    store.waiting.len() + 1,
-                    Message::WaitingChangesLimit {
-                        max: CHANGES_MAX as u64,
-                    },
-                ));
+            let own = basis.is_some().then_some((own, CHANGES_OF_USER_MAX));
+            let mut limits = own.into_iter().chain([(all, CHANGES_MAX)]);
+            if let Some((count, max)) = limits.find(|(count, max)| count > max) {
+                let limit = Message::WaitingChangesLimit { max: max as u64 };
+                return Err(validate::beyond(Quantity::WaitingChanges, count, limit));
             }
             store.last = store.last.next();
             let waiting = WaitingChange {

@@ -35,14 +35,11 @@ impl State {
             incarnation: self.group(name).map(|it| it.key.created),
             ..Basis::default()
         };
-        let of_set = |set: &GroupName| {
-            // It has the lowest slots, so no merge ends it.
-            let first = GroupName::new(&format!("{set}/0000"));
-            let spec = self.shard_spec(set).cloned();
-            Basis {
-                spec,
-                ..first.map(|it| of_group(&it)).unwrap_or_default()
-            }
+        // It has the lowest slots, so no merge ends it.
+        let first_shard = |set: &GroupName| GroupName::new(&format!("{set}/0000")).ok();
+        let of_set = |set: &GroupName| Basis {
+            spec: self.shard_spec(set).cloned(),
+            ..first_shard(set).map(|it| of_group(&it)).unwrap_or_default()
         };
         match &**command {
             Command::DeleteGroup { group, .. } | Command::UpdateGroup { group, .. } => {
@@ -61,7 +58,15 @@ impl State {
                 | ShardOrder::Merge { shard } => of_group(shard),
                 _ => Basis::default(),
             },
-            Command::Shards(ShardCommand::Resize(it)) => of_set(&it.set),
+            Command::Shards(ShardCommand::Resize(it)) => {
+                // The pause of a managed database is a setting of its only shard.
+                let shard = first_shard(&it.set).and_then(|it| self.group(&it));
+                let mut basis = of_set(&it.set);
+                if let Some((spec, shard)) = basis.spec.as_mut().zip(shard) {
+                    spec.group.prefer.clone_from(&shard.spec.prefer);
+                }
+                basis
+            }
             Command::Shards(ShardCommand::AcceptLoss { name, .. })
                 if self.shard_spec(name).is_some() =>
             {

@@ -137,7 +137,11 @@ impl State {
             Command::SteerShards {
                 order: ShardOrder::Drain { .. } | ShardOrder::Move { .. },
             } => vec![Action::Drain],
-            Command::Shards(ShardCommand::Resize(it)) => only_if(!it.is_added, Action::Drain),
+            Command::Shards(ShardCommand::Resize(it)) => [
+                only_if(self.lowers_acks(it), Action::ForcedTransfer),
+                only_if(!it.is_added, Action::Drain),
+            ]
+            .concat(),
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
             } => {

@@ -25,6 +25,15 @@ pub struct Resize {
 }
 
 impl State {
+    /// Whether fewer replicas would have to confirm a write. Only the freshest policy keeps that
+    /// number; the others take a majority.
+    pub(crate) fn lowers_acks(&self, resize: &Resize) -> bool {
+        self.shard_spec(&resize.set).is_some_and(|spec| {
+            !matches!(spec.group.policy, ElectionPolicy::Freshest { .. })
+                && resize.replicas / 2 < spec.replicas / 2
+        })
+    }
+
     pub(super) fn resize_set(&mut self, cx: &mut Context<'_>, resize: &Resize) -> Outcome {
         let Resize {
             set,

@@ -31,7 +31,7 @@ pub(super) fn revoke(name: &str, role: AccessGrant) -> AccessChange {
     }
 }
 
-fn enable() -> AccessChange {
+pub(super) fn enable() -> AccessChange {
     let token_key = Secret::from(b"key".as_slice());
     AccessChange::Enable { token_key }
 }

@@ -2,8 +2,8 @@
 
 use quorate_record::{Change, Item};
 use quorate_types::{
-    AccessRole, Action, ApprovalRule, ChangeNumber, ElectionPolicy, GroupSpec, Principal,
-    TransferMode,
+    AccessRole, Action, ApprovalRule, ChangeNumber, ElectionPolicy, GroupSpec, OverduePolicy,
+    Principal, TransferMode,
 };
 
 use super::access::*;
@@ -450,7 +450,7 @@ fn no_handover_is_revoked_within_a_second_while_forced_transfers_need_approvals(
     world.raise(3);
     let spec = GroupSpec {
         handover_deadline_ms: 1,
-        handover_overdue: quorate_types::OverduePolicy::Revoke,
+        handover_overdue: OverduePolicy::Revoke,
         ..plain()
     };
     world.create("hasty", spec);
@@ -472,4 +472,30 @@ fn no_handover_is_revoked_within_a_second_while_forced_transfers_need_approvals(
     world.check("hasty", quorate_types::Phase::Draining, Some(holder));
     world.advance(1);
     world.check("hasty", quorate_types::Phase::Revoking, Some(holder));
+}
+
+#[test]
+fn large_changes_count_several_times() {
+    let mut world = governed();
+    world.raise(3);
+    world
+        .change("ada", require(Action::ForcedTransfer, 1))
+        .unwrap();
+    let create = |weight| {
+        let spec = GroupSpec {
+            weight,
+            handover_overdue: OverduePolicy::Revoke,
+            handover_deadline_ms: 500,
+            ..plain()
+        };
+        let groups = (0..10_000).map(|it| (group(&format!("big/{it}")), spec.clone()));
+        Command::CreateGroups {
+            groups: groups.collect(),
+        }
+    };
+    let waits = |it: &Outcome| matches!(it, Err(Rejection::NeedsApproval { .. }));
+    let outcomes = (1..=10).map(|weight| world.by("otto", create(weight)));
+    let accepted = outcomes.take_while(waits).count();
+    assert!((2..10).contains(&accepted), "{accepted}");
+    assert!(waits(&world.by("ada", create(1))));
 }

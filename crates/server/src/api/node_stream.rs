@@ -344,7 +344,7 @@ impl<'a> NodeStream<'a> {
         loop {
             let (version, mut batches) = self.api.node_hub.subscribe(self.cursor.session());
             if let Err(denied) = right.check(&version.state) {
-                return Err(refuse(self.down, denied).await);
+                return Err(self.deny(&version.state, denied, !is_first).await);
             }
             self.tell_standing(&version.state, is_first).await?;
             drop(version);
@@ -368,8 +368,9 @@ impl<'a> NodeStream<'a> {
                     }
                     next = batches.next(), if self.batch.is_none() => {
                         let Some(batch) = next else { break };
-                        if let Err(denied) = right.check(&self.api.publisher.version().state) {
-                            return Err(refuse(self.down, denied).await);
+                        let version = self.api.publisher.version();
+                        if let Err(denied) = right.check(&version.state) {
+                            return Err(self.deny(&version.state, denied, true).await);
                         }
                         self.batch = Some((batch, 0));
                     }
@@ -378,6 +379,19 @@ impl<'a> NodeStream<'a> {
             self.batch = None;
             self.api.metrics.watch_resyncs.increment(1);
         }
+    }
+
+    /// Ends the stream of a caller that has lost its role. An open one first gets its standing: a
+    /// managed database goes on without the servers, unless it hears that its tenure was revoked.
+    async fn deny(&mut self, state: &quorate_coord::State, denied: ApiError, is_open: bool) -> End {
+        let is_listed = state.session(self.cursor.session().id).is_some();
+        if is_open && is_listed && self.tell_standing(state, false).await.is_err() {
+            return End;
+        }
+        for message in self.ready.drain(..) {
+            let _ = self.down.send(Ok(message)).await; // the stream ends either way
+        }
+        refuse(self.down, denied).await
     }
 
     /// Tells the history if the node was silent with its connection open.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{FutureExt, stream};
 use quorate_consensus::{Configuration, LogPosition, SnapshotMeta};
+use quorate_coord::kv::AuthStore;
 use quorate_storage::BackupWriter;
 use quorate_types::Principal;
 use quorate_wire::etcd::etcdserverpb as pb;
@@ -72,6 +73,7 @@ impl Etcd {
     ) -> Result<impl Stream<Item = Chunk> + use<>, Status> {
         let permit = RUNNING.acquire().await;
         let version = self.read(caller, false).await?;
+        caller.check(version.state.auth(), AuthStore::check_admin)?;
         let user = caller
             .user
             .as_ref()

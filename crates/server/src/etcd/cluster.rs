@@ -146,7 +146,7 @@ impl Cluster for Etcd {
     ) -> Result<Response<pb::MemberAddResponse>, Status> {
         Self::check_urls(&request.get_ref().peer_ur_ls)?;
         let caller = self.caller(&request)?;
-        self.check_admin(&caller)?;
+        self.confirm_admin(&caller).await?;
         let request = request.into_inner();
         let peer_address = without_scheme(&request.peer_ur_ls[0])
             .expect("checked above")
@@ -187,7 +187,7 @@ impl Cluster for Etcd {
         request: Request<pb::MemberRemoveRequest>,
     ) -> Result<Response<pb::MemberRemoveResponse>, Status> {
         let caller = self.caller(&request)?;
-        self.check_admin(&caller)?;
+        self.confirm_admin(&caller).await?;
         let id = ReplicaId(request.get_ref().id);
         self.check_member(id.0)?;
         let configuration = self
@@ -204,7 +204,7 @@ impl Cluster for Etcd {
         request: Request<pb::MemberUpdateRequest>,
     ) -> Result<Response<pb::MemberUpdateResponse>, Status> {
         let caller = self.caller(&request)?;
-        self.check_admin(&caller)?;
+        self.confirm_admin(&caller).await?;
         let request = request.into_inner();
         let mut member = self.check_member(request.id)?;
         Self::check_urls(&request.peer_ur_ls)?;
@@ -250,7 +250,7 @@ impl Cluster for Etcd {
         request: Request<pb::MemberPromoteRequest>,
     ) -> Result<Response<pb::MemberPromoteResponse>, Status> {
         let caller = self.caller(&request)?;
-        self.check_admin(&caller)?;
+        self.confirm_admin(&caller).await?;
         let id = ReplicaId(request.get_ref().id);
         self.check_member(id.0)?;
         if self.known().configuration.is_voter(id) {

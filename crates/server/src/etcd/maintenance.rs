@@ -121,7 +121,7 @@ impl Maintenance for Etcd {
             Err(_) => return Err(Status::invalid_argument("quorate: unknown action")),
         };
         if action.is_some() {
-            self.check_admin(&caller)?;
+            self.confirm_admin(&caller).await?;
         }
         let alarms = match (action, kind) {
             (None, kind) => {

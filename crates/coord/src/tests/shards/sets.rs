@@ -954,3 +954,50 @@ fn split_is_called_off_after_three_tries() {
     stores.run(8);
     assert!(!stores.is_giving(LOWER) && stores.world.state.shard(&group(UPPER)).is_none());
 }
+
+#[test]
+fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
+    use crate::tests::access::{enable, grant, role};
+    use crate::{AccessChange, Decision, Resize};
+    use quorate_types::{AccessRole, Action, ApprovalRule};
+
+    let mut world = Stores::new(&["a1", "b1", "c1", "d1", "e1"], 1).world;
+    let rule = Some(ApprovalRule {
+        approvals: 1,
+        from: AccessRole::Admin,
+        within_ms: 60_000,
+    });
+    let action = Action::ForcedTransfer;
+    for admin in ["ada", "abe"] {
+        let change = grant(admin, role(AccessRole::Admin, ""));
+        world.change("anonymous", change).unwrap();
+    }
+    for change in [enable(), AccessChange::Require { action, rule }] {
+        world.change("ada", change).unwrap();
+    }
+    let remove = |node: &str, replicas| {
+        Command::Shards(ShardCommand::Resize(Resize {
+            set: group("s"),
+            node: node_spec(node).name,
+            is_added: false,
+            replicas,
+        }))
+    };
+    world.by("ada", remove("e1", 4)).unwrap();
+    let Err(Rejection::NeedsApproval { change, .. }) = world.by("ada", remove("d1", 3)) else {
+        panic!("one confirmation would replace two");
+    };
+    let mut spec = (*world.group("s/0000").spec).clone();
+    spec.prefer.push(("quorate/paused".into(), "true".into()));
+    let pause = Command::UpdateGroup {
+        group: group("s/0000"),
+        spec,
+        expected: None,
+    };
+    world.by("ada", pause).unwrap();
+    let decision = Decision::Approve;
+    assert_eq!(
+        world.by("abe", Command::Decide { change, decision }),
+        Err(Rejection::UnknownChange { change })
+    );
+}
