@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use quorate_client::api::GroupDetail;
 use quorate_client::{
-    ApiErrorKind, Client, Error, GroupName, ReplicaReport, Session, SessionEvent, SessionOptions,
+    ApiErrorKind, Client, Error, ErrorKind, GroupName, ReplicaReport, Session, SessionEvent,
+    SessionOptions,
 };
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -64,7 +65,7 @@ impl Hosting {
 }
 
 /// Logs each new reason once.
-fn warn(set: &GroupName, error: &Error, last: &mut Option<quorate_client::ErrorKind>) {
+fn warn(set: &GroupName, error: &Error, last: &mut Option<ErrorKind>) {
     if last.replace(error.kind().clone()).as_ref() != Some(error.kind()) {
         log(&format!("{set}: warning: {error}; trying again"));
     }
@@ -123,23 +124,47 @@ async fn host(
     }
 }
 
-/// Sends the group every second and when `changed` is notified, or `None` if there is no such
-/// group.
+/// What the servers say about the group.
+pub(super) enum GroupAnswer {
+    Found(Box<GroupDetail>),
+    Missing,
+    /// The agent's user has no role for it.
+    Denied,
+    /// The agent cannot log in: its password was changed, or its user removed.
+    LoginFailed,
+}
+
+/// Asks for the group every second, and when `changed` is notified.
 pub(super) async fn read_group(
     client: Client,
     shard: GroupName,
     changed: Arc<Notify>,
-    to_runner: mpsc::UnboundedSender<Option<GroupDetail>>,
+    to_runner: mpsc::UnboundedSender<GroupAnswer>,
 ) {
     let mut warned = None;
     loop {
-        match client.get_group(&shard).await {
-            Ok(group) => drop((to_runner.send(Some(group)), warned.take())),
-            Err(error) if error.api_kind() == Some(ApiErrorKind::UnknownGroup) => {
-                drop(to_runner.send(None));
+        let answer = match client.get_group(&shard).await {
+            Ok(group) => {
+                warned = None;
+                Some(GroupAnswer::Found(Box::new(group)))
             }
-            Err(error) => warn(&shard, &error, &mut warned),
-        }
+            Err(error) if error.api_kind() == Some(ApiErrorKind::UnknownGroup) => {
+                Some(GroupAnswer::Missing)
+            }
+            Err(error) => {
+                warn(&shard, &error, &mut warned);
+                match error.api_kind() {
+                    Some(ApiErrorKind::PermissionDenied) => Some(GroupAnswer::Denied),
+                    // As in etcd, a refused login is an invalid argument.
+                    Some(ApiErrorKind::Invalid | ApiErrorKind::Unauthenticated) => {
+                        Some(GroupAnswer::LoginFailed)
+                    }
+                    _ => None,
+                }
+            }
+        };
+        // The runner may have ended.
+        let _ = answer.map(|it| to_runner.send(it));
         let _ = timeout(GROUP_INTERVAL, changed.notified()).await;
     }
 }

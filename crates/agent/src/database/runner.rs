@@ -20,7 +20,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::config::DatabaseConfig;
 use super::divergence::Saver;
 use super::exec::Exec;
-use super::hosting::{Hosting, Input, read_group};
+use super::hosting::{GroupAnswer, Hosting, Input, read_group};
 use super::peers::{Asked, Peer};
 use super::redis::Redis;
 use super::state_file::StateFile;
@@ -39,7 +39,7 @@ struct Inputs {
     results: mpsc::UnboundedReceiver<Result<Observation, Outage>>,
     answers: mpsc::UnboundedReceiver<(Time, Status)>,
     questions: mpsc::Receiver<(Question, oneshot::Sender<Status>)>,
-    groups: mpsc::UnboundedReceiver<Option<GroupDetail>>,
+    groups: mpsc::UnboundedReceiver<GroupAnswer>,
 }
 
 /// The other agents.
@@ -60,6 +60,8 @@ struct Backbone {
     /// The session's last tenure as the leader.
     leadership: Option<Leadership>,
     has_group: bool,
+    /// Whether the servers have ended the session of a tenure since the group was last read.
+    was_session_ended: bool,
     is_paused: bool,
     group_changed: Arc<Notify>,
 }
@@ -234,6 +236,7 @@ impl Runner {
                 session: None,
                 leadership: None,
                 has_group: false,
+                was_session_ended: false,
                 is_paused: false,
                 group_changed,
             },
@@ -264,7 +267,7 @@ impl Runner {
                 Some((question, to)) = self.inputs.questions.recv() => {
                     reply = Some((to, self.manager.on_question(boot_time(), question)));
                 }
-                Some(group) = self.inputs.groups.recv() => self.on_group(group),
+                Some(answer) = self.inputs.groups.recv() => self.on_answer(answer),
                 Some(input) = async { Some(hosting?.inputs.recv().await) } => self.on_session(input),
                 Some(ended) = self.tasks.join_next() => {
                     assert!(!ended.is_err_and(|it| it.is_panic()), "a task of the database has panicked");
@@ -309,14 +312,27 @@ impl Runner {
         true
     }
 
-    fn on_group(&mut self, group: Option<GroupDetail>) {
-        self.backbone.has_group = group.is_some();
-        let Some(GroupDetail {
-            group, contenders, ..
-        }) = group
-        else {
-            return self.manager.on_unfounded();
-        };
+    fn on_answer(&mut self, answer: GroupAnswer) {
+        match answer {
+            GroupAnswer::Found(group) => self.on_group(*group),
+            GroupAnswer::Missing => {
+                self.backbone.has_group = false;
+                self.manager.on_unfounded();
+            }
+            // A new password ends no session, and must not stop the database.
+            GroupAnswer::LoginFailed if !self.backbone.was_session_ended => {}
+            // Replicas that are denied too would go on backing this primary.
+            GroupAnswer::Denied | GroupAnswer::LoginFailed => {
+                if let Some(serving) = self.manager.view(boot_time()).own.serving {
+                    self.manager.on_ended(boot_time(), serving.token);
+                }
+            }
+        }
+    }
+
+    fn on_group(&mut self, detail: GroupDetail) {
+        let (group, contenders) = (detail.group, detail.contenders);
+        (self.backbone.has_group, self.backbone.was_session_ended) = (true, false);
         self.manager.on_contact(boot_time());
         let is_first = setting(&group.spec, FIRST_PRIMARY_LABEL) == Some(self.node.as_str());
         self.backbone.is_paused = setting(&group.spec, PAUSED_LABEL).is_some();
@@ -415,7 +431,7 @@ impl Runner {
             SessionEvent::Lost {
                 cause: LostCause::SessionGone | LostCause::Ended(Cause::Expired),
                 ..
-            } => {}
+            } => self.backbone.was_session_ended = true,
             SessionEvent::Lost { tenure, .. } => {
                 if let Some(lost) = self
                     .backbone
