@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::harness::{Said, eventually, quorate, run};
+use crate::harness::{Process, Said, eventually, quorate, run};
 use crate::redis_set::{Set, has_redis, module};
 
 const RULES: &str =
@@ -512,4 +512,46 @@ fn fraction_is_checked_as_it_was_written() {
         "{said}"
     );
     assert_eq!(commands(&set, new, "zcount n:a 0 30; zscore n:b m"), "1 0");
+}
+
+#[test]
+fn write_is_held_if_the_stream_names_a_database_that_the_agent_has_missed() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    commands(&set, 0, "set user:1 kept; wait 2 0");
+    let brief = "select 5; multi; set user:1 x; del user:1; exec";
+    commands(&set, 0, &format!("{brief}; wait 2 0"));
+    let (old, new) = diverge(&mut set, brief);
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    divergence(&set, &["merge", "1"]).ok();
+    assert_eq!(commands(&set, new, "get user:1"), "kept");
+}
+
+#[test]
+fn check_that_hangs_a_primary_is_not_run_again_after_its_restart() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("busy-reply-threshold 1500\n", "");
+    let (old, _) = diverge(&mut set, "incr n:1");
+    std::fs::write(set.nodes[old].home.join("check.lua"), "while true do end").unwrap();
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    let primary = set.wait_well();
+    let mut order = set
+        .cluster
+        .quorate(&["divergence", "merge", "1", "--dry-run"]);
+    let _order = Process::spawn(&mut order);
+    eventually("the primary hangs", || {
+        set.redis(primary, &["ping"]).contains("BUSY").then_some(())
+    });
+    set.start_redis(primary);
+    eventually("the order has ended", || {
+        let shown = divergence(&set, &["show", "1"]).out;
+        shown.contains("correct `merge_check`").then_some(())
+    });
+    set.write(set.wait_well(), "after");
 }

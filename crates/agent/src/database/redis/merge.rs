@@ -260,40 +260,23 @@ impl RedisTarget {
         Ok(())
     }
 
-    /// Runs the merge script. If a command or `merge_check` makes it slow, returns an error that
-    /// stops retries. After a timeout, a `BUSY` reply to `PING` tells a hung check from a network
-    /// fault.
+    /// Runs the merge script. If it is slow, and a command or `merge_check` may be the cause, returns
+    /// an error that stops retries: they could hang one primary after another.
     async fn run_script(&mut self, pipeline: Pipeline, steps: &[Step]) -> io::Result<Frame> {
         let since = Instant::now();
         let reply = run(&mut self.connection, pipeline).await;
-        if since.elapsed() < BATCH_TIME_MAX {
-            return reply;
-        }
-        let stop = |remedy: &str| {
-            let address = &self.primary.address;
-            let why = format!("{address} took over {BATCH_TIME_MAX:?} for a few writes; {remedy}");
-            Err(io::Error::new(io::ErrorKind::InvalidInput, why))
+        let mut edits = steps.iter().flat_map(Step::edits);
+        let remedy = match self.config.merge_check {
+            _ if since.elapsed() < BATCH_TIME_MAX => return reply,
+            Some(_) => "correct `merge_check`, or hold the keys of slow commands",
+            None if edits.any(|it| is_linear(&it.change)) => "hold the keys of slow commands",
+            None => return reply,
         };
-        if (steps.iter().flat_map(Step::edits)).any(|it| is_linear(&it.change)) {
-            return stop("hold the keys of slow commands, or merge again");
-        }
-        if self.config.merge_check.is_none() {
-            return reply;
-        }
-        let ping = async {
-            Connection::open(&self.primary.address, &self.config.login())
-                .await?
-                .call(&["PING"])
-                .await
-        };
-        if reply.is_ok()
-            || in_time(ping)
-                .await
-                .is_err_and(|it| it.to_string().contains("BUSY"))
-        {
-            return stop("correct `merge_check`, or merge again");
-        }
-        reply
+        let why = format!(
+            "{} took over {BATCH_TIME_MAX:?} for a few writes; if it was stalled or cut off, merge again; otherwise {remedy}",
+            self.primary.address
+        );
+        Err(io::Error::new(io::ErrorKind::InvalidInput, why))
     }
 
     /// Ends the order before writes and their ledger fill a primary that may find nothing to evict.

@@ -92,9 +92,12 @@ impl Source {
             return self.stream.copy_snapshot(writer).await;
         }
         let TailRange { fork, end, .. } = tail.range;
-        // A value that began before the skipped bytes can still pass for a `SELECT`.
         let selected = self.stream.skip_to(fork.offset).await?;
-        let selected = selected.filter(|db| tail.only_database.is_none_or(|it| it == *db));
+        // Either can be wrong: a value can pass for a `SELECT`, and the agent can miss a database.
+        let (selected, guess) = match (selected, tail.only_database) {
+            (Some(one), Some(other)) if one != other => (None, None),
+            both => both,
+        };
         self.stream.db = selected.unwrap_or(UNKNOWN_DB);
         while self.stream.offset < end.offset {
             let (mut writes, until) =
@@ -115,7 +118,7 @@ impl Source {
             let mut changes: Vec<_> = writes.iter_mut().flat_map(|it| &mut it.changes).collect();
             // Redis sends `SELECT` only when the database changes, so a `SELECT` in the tail
             // suggests that several are in use.
-            if let Some(db) = tail.only_database.filter(|_| self.stream.db == UNKNOWN_DB) {
+            if let Some(db) = guess.filter(|_| self.stream.db == UNKNOWN_DB) {
                 changes.iter_mut().for_each(|it| it.db = db);
             }
             self.add_expiry_times(&mut changes).await?;
