@@ -65,7 +65,7 @@ impl Events {
     fn note_connected(&mut self, session: SessionId) {
         match self.expiries.iter_mut().rfind(|it| it.session == session) {
             Some(expiry) => expiry.was_connected |= !expiry.was_unhealthy,
-            None => push_bounded(&mut self.connected, session, EVENTS_MAX),
+            None => push_bounded(&mut self.connected, (session, clock::wall().0), EVENTS_MAX),
         }
     }
 

@@ -263,3 +263,19 @@ fn a_redis_that_hangs_needs_a_longer_ttl() {
         "{found}"
     );
 }
+
+#[test]
+fn a_leader_without_answers_needs_a_longer_election_timeout_and_a_handover_does_not() {
+    let mut cluster =
+        Cluster::start_with(&["--detection-max-ms", "500", "--heartbeat-max-ms", "50"]);
+    run(&cluster, "transfer-leader");
+    assert_eq!(command(&cluster, "election_timeout_too_short"), None);
+    eventually("advice", || {
+        let at = leader(&cluster).0;
+        let (one, other) = ((at + 1) % 3, (at + 2) % 3);
+        cluster.server(one).signal(Signal::STOP);
+        pause(cluster.server(other), 1_200);
+        cluster.server(one).signal(Signal::CONT);
+        command(&cluster, "election_timeout_too_short")
+    });
+}

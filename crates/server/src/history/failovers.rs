@@ -242,7 +242,9 @@ impl Tracker {
         let mut events = lock(&at.api.history.events);
         let expiry = Expiry {
             at_ms: at.unix_ms(),
-            was_connected: events.connected.contains(&session),
+            // After an older silence, the session went on through another server.
+            was_connected: (events.connected.iter())
+                .any(|(id, at_ms)| *id == session && at_ms + ttl_ms >= at.unix_ms()),
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             was_unhealthy: false,
             was_alone: failover.is_some_and(|it| it.was_alone),

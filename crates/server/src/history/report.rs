@@ -67,9 +67,9 @@ pub struct Events {
     /// incident.
     pub late_keep_alives: VecDeque<LateKeepAlive>,
     pub(super) dates: super::dates::Dates,
-    /// Sessions that ended with an open stream, before their expiry was noted.
+    /// Sessions that were silent on an open stream before their expiry was noted, and when.
     #[serde(skip)]
-    pub(super) connected: VecDeque<SessionId>,
+    pub(super) connected: VecDeque<(SessionId, u64)>,
 }
 
 /// One hour.
@@ -84,7 +84,7 @@ pub struct Hour {
     pub failovers: BTreeMap<Cause, Failovers>,
     /// The keep-alives of this server's streams, by TTL.
     pub keep_alives: BTreeMap<u64, KeepAlives>,
-    /// The server's longest pause while it led.
+    /// The server's longest pause while it led, or the longest delay of a quorum's answer.
     pub pause_ms_max: u64,
 }
 

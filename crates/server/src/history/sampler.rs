@@ -1,9 +1,11 @@
-//! Notes this server's own growth, and the pauses that cost it the leadership.
+//! Notes this server's own growth, and the pauses and cuts that cost it the leadership.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_consensus::Role;
+use quorate_replica::Status;
+use quorate_types::Time;
 use tokio::time::{Instant, sleep};
 
 use super::{EVENTS_MAX, LostElection, Sample, lock, push_bounded};
@@ -68,41 +70,75 @@ pub(super) async fn sample_forever(api: Arc<ApiState>) {
     }
 }
 
-/// Waits until this server no longer leads. Returns its longest pause just before that.
-async fn lead(api: &ApiState, tick: Duration) -> Duration {
-    let (mut pause, mut paused_at) = (Duration::ZERO, Instant::now());
+/// What a leader has noticed just before it lost its office.
+#[derive(Default)]
+struct Stall {
+    /// Its own longest pause.
+    pause: Duration,
+    /// When a quorum last answered, if the next answer was overdue.
+    cut_off_at: Option<Time>,
+}
+
+/// When a commit quorum last answered this leader.
+fn quorum_heard_at(api: &ApiState, status: &Status) -> Time {
+    let heard_at = |id| match status.progress.iter().find(|it| it.id == id) {
+        Some(peer) => peer.heard_at,
+        None => clock::now(),
+    };
+    let known = api.membership.borrow();
+    known.configuration.commit_quorum_reached(heard_at)
+}
+
+fn longest_round_trip(api: &ApiState) -> Duration {
+    let round_trips = api.peers.round_trips(std::time::Instant::now());
+    let typical = round_trips.iter().map(|it| it.1.typical);
+    typical.max().unwrap_or_default()
+}
+
+/// Waits until this server no longer leads.
+async fn lead(api: &ApiState, tick: Duration) -> Stall {
+    let (mut stall, mut paused_at) = (Stall::default(), Instant::now());
     while api.role.borrow().role == Role::Leader {
         let before = Instant::now();
         sleep(tick).await;
-        let late = before.elapsed().saturating_sub(tick);
-        if late > pause || paused_at.elapsed() > AFTERMATH {
-            (pause, paused_at) = (late, Instant::now());
-            let mut events = lock(&api.history.events);
-            let hour = events.this_hour();
-            hour.pause_ms_max = hour.pause_ms_max.max(late.as_millis() as u64);
+        let mut late = before.elapsed().saturating_sub(tick);
+        if late > stall.pause || paused_at.elapsed() > AFTERMATH {
+            (stall.pause, paused_at) = (late, Instant::now());
         }
+        if let Some(status) = api
+            .calls
+            .status()
+            .await
+            .filter(|it| it.role == Role::Leader)
+        {
+            let (heard_at, interval) = (
+                quorum_heard_at(api, &status),
+                status.pace.heartbeat_interval,
+            );
+            let usual = interval + longest_round_trip(api);
+            let overdue = clock::now().since(heard_at).saturating_sub(usual);
+            stall.cut_off_at = (overdue > interval / 2).then_some(heard_at);
+            late = late.max(overdue);
+        }
+        let mut events = lock(&api.history.events);
+        let hour = events.this_hour();
+        hour.pause_ms_max = hour.pause_ms_max.max(late.as_millis() as u64);
     }
-    pause
+    stall
 }
 
 pub(super) async fn follow_leadership(api: Arc<ApiState>) {
     let mut role = api.role.clone();
     let tick = TICK_MAX.min(api.timing.detection_min / 2);
     while role.wait_for(|it| it.role == Role::Leader).await.is_ok() {
-        let (pause, lost_at) = (lead(&api, tick).await, Instant::now());
+        let stall = lead(&api, tick).await;
         drop(role.wait_for(|it| it.leader.is_some()).await);
-        let round_trips = api.peers.round_trips(std::time::Instant::now());
-        let round_trip = round_trips
-            .iter()
-            .map(|it| it.1.typical)
-            .max()
-            .unwrap_or_default();
-        // A leader that is cut off steps down after a timeout. One that hands over knows the next.
-        let silent = match lost_at.elapsed() {
-            _ if role.borrow().leader == Some(api.own) => continue,
-            _ if pause >= tick => pause + tick,
-            unled if unled >= tick + 4 * round_trip => unled + api.timing.detection_min,
-            _ => continue,
+        let is_replaced = role.borrow().leader != Some(api.own);
+        let silent = match stall.cut_off_at {
+            _ if is_replaced && stall.pause >= tick => stall.pause + tick,
+            Some(since) => clock::now().since(since),
+            // It has handed over.
+            None => continue,
         };
         let lost = LostElection {
             at_ms: clock::wall().0,

@@ -64,7 +64,7 @@ fn names(expiries: &[&Expiry]) -> String {
 
 pub(super) fn set_ttl(ttl_ms: u64) -> String {
     format!(
-        "quorate contend --ttl {}s ...   # or `ttl` in the SDK's options or the agent's file",
+        "quorate contend --ttl {}s ...   # or `ttl` in the SDK's options or in the files of all agents of a set",
         ttl_ms / 1_000
     )
 }
@@ -92,7 +92,7 @@ fn too_short(ttl_ms: u64, expiries: &[&Expiry]) -> Option<Advice> {
             needed.len()
         ),
         effect: format!(
-            "with a TTL of {}, {avoided} of these {} expiries would not have happened; a crash takes up to {} longer to notice",
+            "with a TTL of {}, {avoided} of these {} expiries would not have happened, if the same processes went on. Check their logs: one that hangs until it is restarted looks the same, and a longer TTL then lengthens the outage. A crash or a hang takes up to {} longer to notice",
             time(better),
             expiries.len(),
             time(better - ttl_ms)

@@ -48,7 +48,7 @@ fn timeout_too_short(reports: &[Report], ttl_ms_min: Option<u64>) -> Option<Advi
             time(current)
         ),
         evidence: format!(
-            "{} leaders were replaced after a pause or an outage of at most {}",
+            "{} leaders lost their office after a pause or an outage of at most {}",
             brief.len(),
             time(*brief.iter().max()?)
         ),
@@ -85,7 +85,7 @@ fn timeout_too_long(reports: &[Report]) -> Option<Advice> {
     (observed >= OBSERVED_S_MIN && current > 5 * better).then(|| Advice {
         code: "election_timeout_too_long",
         problem: format!("the servers' election timeout of {} is needlessly long", time(current)),
-        evidence: format!("no leader paused for more than {} in {}", time(worst), time(observed * 1_000)),
+        evidence: format!("no leader paused or was cut off for more than {} in {}", time(worst), time(observed * 1_000)),
         effect: format!("a leader that hangs is replaced up to {} sooner; slow links raise the timeout by themselves", time(current - better)),
         command: set_timeout(better, reports),
     })

@@ -41,7 +41,8 @@ impl Ask {
         subjects.iter().all(|it| line.is_about(it))
             && line.facts.kind.starts_with(&query.kind)
             && (query.q.is_empty()
-                || line.trace.as_ref() == Some(&query.q)
+                || (line.trace.as_ref())
+                    .is_some_and(|it| query.q.len() >= 8 && it.starts_with(&query.q))
                 || line.text().contains(&query.q))
     }
 
