@@ -225,6 +225,8 @@ impl ApiState {
                 api::Decision::Override { reason } => coord::Decision::Override { reason },
             },
         };
+        let before = self.version_at(api::Freshness::default()).await?;
+        let before = before.state.revision();
         let (revision, missing, change) =
             match self.change(caller, request.mutation, command).await? {
                 Reply::Done { revision } => (revision, 0, None),
@@ -236,6 +238,12 @@ impl ApiState {
                 reply => return Err(unexpected(&reply)),
             };
         if let Some(change) = change {
+            // A retry gets the remembered reply, but the members may have changed again since.
+            if revision <= before {
+                return Err(ApiError::unknown_outcome(
+                    "an earlier attempt has approved the change of the members; see `quorate member list`, and ask again if it was not made",
+                ));
+            }
             let made = self.make_asked(&change).await;
             made.map_err(|mut error| {
                 let call = format!(

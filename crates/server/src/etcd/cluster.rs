@@ -85,7 +85,11 @@ impl Etcd {
             self.apply(caller, self.api.ask_for_members(&change))
                 .await?;
         }
-        self.make_members(change, false).await
+        let made = self.make_members(change, false).await;
+        made.inspect_err(|status| {
+            let call = format!("the change of the members: {}", status.message());
+            self.api.note_refused(&caller.sharer(), &call);
+        })
     }
 
     async fn make_members(

@@ -75,6 +75,35 @@ pub(super) async fn covered_from(
     }
 }
 
+/// Warns if the servers may have had no quorum at a time, which is so if the next item is an
+/// election of theirs. Items are dated when they are proposed, not when they commit.
+async fn note_outage(client: &Client, range: Range<u64>, at: WallTime) -> anyhow::Result<()> {
+    let mut election = None;
+    let find = |line: Line| {
+        if line.at_ms > at.0 && line.facts.kind == "elected" {
+            election.get_or_insert(line.number);
+        }
+        Ok(())
+    };
+    read_server_lines(client, range.clone(), find).await?;
+    let Some(election) = election.filter(|it| *it > range.start) else {
+        return Ok(());
+    };
+    let mut was_quiet = false;
+    let look = |line: Line| {
+        was_quiet = line.at_ms <= at.0;
+        Ok(())
+    };
+    read_lines(client, election - 1..election, None, look).await?;
+    if was_quiet {
+        output::note(format!(
+            "note: the next item, {election}, is an election of the servers. If they had no quorum at that time, \
+             tenures may have lapsed, and the last items took effect only with that election"
+        ));
+    }
+    Ok(())
+}
+
 pub(super) async fn show(
     context: &Context,
     client: &Client,
@@ -94,6 +123,7 @@ pub(super) async fn show(
     if newest.is_empty() && !has_all {
         return Err(unknown("it has no tenure of it before that time"));
     }
+    note_outage(client, from..range.end, at).await?;
     let is_group = matches!(about, Some(Subject::Group(_)));
     if !is_group && !has_all {
         output::note(
