@@ -107,6 +107,9 @@ fn a_crash_loop_is_flapping_and_needs_no_longer_ttl() {
         run(&cluster, "why n1").contains("n2").then_some(())
     });
     assert!(command(&cluster, "node_flaps").unwrap().contains("drain"));
+    run(&cluster, "node cordon n2");
+    assert!(command(&cluster, "node_flaps").is_some_and(|it| !it.contains("drain")));
+    run(&cluster, "node uncordon n2");
     flapping.kill();
     eventually("n2 leads", || {
         run(&cluster, "why n1").contains("active, n2").then_some(())

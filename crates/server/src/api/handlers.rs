@@ -256,9 +256,11 @@ impl Api for ServerApi {
         request: api::GetHistory,
     ) -> Result<api::HistoryDocument, ApiError> {
         self.state.contact.caught_up().await?;
-        let report = self
-            .state
-            .history_report(&caller.principal, request.since_ms)?;
+        let _seat = self.state.admit_list(&caller).await?;
+        // It may visit a million groups, so other tasks of this thread move to another one.
+        let report = tokio::task::block_in_place(|| {
+            (self.state).history_report(&caller.principal, request.since_ms)
+        })?;
         Ok(api::HistoryDocument::new(
             serde_json::to_string(&report).expect("it has a JSON form"),
         ))

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use quorate_coord::State;
-use quorate_types::{Action, Cause, GroupName, NodeAdmission, NodeName, Principal, SessionId};
+use quorate_coord::{Exclusion, State};
+use quorate_types::{Action, Cause, GroupName, NodeName, Principal, SessionId};
 use quorate_wire::api::{ApiError, QuorumShape};
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +42,7 @@ pub struct Report {
     pub syncs: Vec<(u64, u64)>,
     /// The regions without which the servers have no quorum.
     pub vital_regions: BTreeSet<String>,
-    /// For each node that has failed and is up again, a group that no other node could lead.
+    /// For each node that has failed three times within an hour and is up again, a group that no other node could lead.
     pub sole_contenders: BTreeMap<NodeName, Option<GroupName>>,
     /// Whether the sizes of the quorums were chosen by an operator.
     pub has_flexible_quorums: bool,
@@ -203,21 +203,42 @@ pub(super) fn sync_buckets(metrics: &str) -> Buckets {
     metrics.lines().filter_map(bucket).collect()
 }
 
-fn sole_contenders(state: &State, events: &Events) -> BTreeMap<NodeName, Option<GroupName>> {
-    let is_open = |id: SessionId| {
-        let node = state
-            .session(id)
-            .and_then(|it| state.node(it.node.as_ref()?));
-        node.is_none_or(|it| it.admission == NodeAdmission::Open)
+/// Whether a session other than `own` leads a group or could be elected, by the rules that elect.
+fn has_other_leader(state: &State, group: &GroupName, own: SessionId) -> bool {
+    let is_barred = |why: &Exclusion| {
+        matches!(
+            why,
+            Exclusion::SessionRevoked
+                | Exclusion::Withdrawing
+                | Exclusion::NotOpen { .. }
+                | Exclusion::Label { .. }
+                | Exclusion::TenuresMax { .. }
+                | Exclusion::NotAMember
+                | Exclusion::LacksRole
+        )
     };
-    let failed = BTreeSet::from_iter(events.expiries.iter().map(|it| &it.node));
+    state.explain(group).is_some_and(|group| {
+        let holder = group.tenure.and_then(|it| it.holder);
+        let able = (group.others.iter()).filter(|it| !it.excluded.as_ref().is_some_and(is_barred));
+        able.map(|it| it.session).chain(holder).any(|it| it != own)
+    })
+}
+
+fn sole_contenders(state: &State, events: &Events) -> BTreeMap<NodeName, Option<GroupName>> {
+    let mut failures = BTreeMap::<_, usize>::new();
+    let since_ms = crate::clock::wall().0.saturating_sub(HOUR_MS);
+    for expiry in events.expiries.iter().filter(|it| it.at_ms >= since_ms) {
+        *failures.entry(&expiry.node).or_default() += 1;
+    }
     let of_node = |node: &NodeName| {
         let own = state.node(node)?.session?;
-        let mut groups = state.groups_contended(own);
-        let sole = groups.find(|it| !it.contenders.keys().any(|id| *id != own && is_open(*id)));
-        Some((node.clone(), sole.map(|it| it.key.name.clone())))
+        let mut groups = state.groups_contended(own).map(|it| &it.key.name);
+        let sole = groups.find(|it| !has_other_leader(state, it, own));
+        Some((node.clone(), sole.cloned()))
     };
-    failed.into_iter().filter_map(of_node).collect()
+    // One incident can end the sessions of all nodes, and their groups are too many to visit.
+    failures.retain(|_, count| *count > 2);
+    failures.into_keys().filter_map(of_node).collect()
 }
 
 impl ApiState {

@@ -101,16 +101,12 @@ async fn lead(api: &ApiState, tick: Duration) -> Stall {
     while api.role.borrow().role == Role::Leader {
         let before = Instant::now();
         sleep(tick).await;
+        let status = api.calls.status().await;
         let mut late = before.elapsed().saturating_sub(tick);
         if late > stall.pause || paused_at.elapsed() > AFTERMATH {
             (stall.pause, paused_at) = (late, Instant::now());
         }
-        if let Some(status) = api
-            .calls
-            .status()
-            .await
-            .filter(|it| it.role == Role::Leader)
-        {
+        if let Some(status) = status.filter(|it| it.role == Role::Leader) {
             let (heard_at, interval) = (
                 quorum_heard_at(api, &status),
                 status.pace.heartbeat_interval,

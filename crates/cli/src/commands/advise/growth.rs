@@ -100,7 +100,7 @@ fn quota(report: &Report) -> Option<Advice> {
     let (effect, command) = match report {
         Report { is_full: true, .. } => (
             "puts work again if old values have filled it; see docs/guides/key-space.md",
-            "quorate kv compact REVISION --physical && etcdctl alarm disarm".into(),
+            "quorate kv compact REVISION --physical; etcdctl --endpoints URL alarm disarm".into(),
         ),
         Report { compacts: true, .. } => (
             "automatic compaction is on; unless it frees enough in time, twice the quota or a shorter retention makes room",

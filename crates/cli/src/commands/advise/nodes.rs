@@ -218,7 +218,14 @@ fn flapping(expiries: &[&Expiry], reports: &[Report], now_ms: u64) -> Option<Adv
     let group = match reports.iter().find_map(|it| it.sole_contenders.get(node)) {
         Some(Some(group)) => format!("group {group}"),
         None if recent.last()?.was_alone => "a group".to_owned(),
-        Some(None) | None => return Some(advice),
+        Some(None) => return Some(advice),
+        None => {
+            return Some(Advice {
+                effect: "it is down; ask again while it is up, to learn whether its groups can do without it".into(),
+                command: "quorate advise".into(),
+                ..advice
+            });
+        }
     };
     Some(Advice {
         effect: format!(
