@@ -961,7 +961,7 @@ fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
     use crate::{AccessChange, Decision, Resize};
     use quorate_types::{AccessRole, Action, ApprovalRule};
 
-    let mut world = Stores::new(&["a1", "b1", "c1", "d1", "e1"], 1).world;
+    let mut world = Stores::new(&["a1", "b1", "c1", "d1"], 1).world;
     let rule = Some(ApprovalRule {
         approvals: 1,
         from: AccessRole::Admin,
@@ -975,17 +975,15 @@ fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
     for change in [enable(), AccessChange::Require { action, rule }] {
         world.change("ada", change).unwrap();
     }
-    let remove = |node: &str, replicas| {
-        Command::Shards(ShardCommand::Resize(Resize {
-            set: group("s"),
-            node: node_spec(node).name,
-            is_added: false,
-            replicas,
-        }))
-    };
-    world.by("ada", remove("e1", 4)).unwrap();
-    let Err(Rejection::NeedsApproval { change, .. }) = world.by("ada", remove("d1", 3)) else {
-        panic!("one confirmation would replace two");
+    let remove = Command::Shards(ShardCommand::Resize(Resize {
+        set: group("s"),
+        node: node_spec("d1").name,
+        is_added: false,
+        replicas: 3,
+    }));
+    let change = match world.by("ada", remove) {
+        Err(Rejection::NeedsApproval { change, .. }) => change,
+        other => panic!("one confirmation would replace two: {other:?}"),
     };
     let mut spec = (*world.group("s/0000").spec).clone();
     spec.prefer.push(("quorate/paused".into(), "true".into()));
