@@ -497,7 +497,7 @@ fn fraction_is_checked_as_it_was_written() {
         return;
     }
     let mut set = start("", "");
-    // The first score is one step of a double too small.
+    // The first score is the largest double below the amount that is withdrawn.
     let scores = "zadd n:a 21.48970526590887 m; zadd n:b 21.489705265908874 m; wait 2 0";
     commands(&set, 0, scores);
     let withdrawals = "zincrby n:a -21.489705265908874 m; zincrby n:b -21.489705265908874 m";

@@ -29,8 +29,8 @@ pub const APPROVED_WITHIN_MS: std::ops::RangeInclusive<u64> = 1_000..=30 * 24 * 
 pub const CHANGES_MAX: usize = 1_000;
 /// The same for one user from feature level 3 on, so that no team keeps the others from asking.
 const CHANGES_OF_USER_MAX: usize = 100;
-/// From feature level 3 on, a change counts once more for each this many bytes, which bounds the
-/// memory of those that wait.
+/// From feature level 3 on, every 32 KiB of a change count as one more change against these limits.
+/// That bounds the memory of waiting changes.
 const CHANGE_BYTES: usize = 32 * 1024;
 /// How many overrides are remembered.
 pub const OVERRIDES_MAX: usize = 16;

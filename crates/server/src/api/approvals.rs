@@ -238,7 +238,7 @@ impl ApiState {
                 reply => return Err(unexpected(&reply)),
             };
         if let Some(change) = change {
-            // A retry gets the remembered reply, but the members may have changed again since.
+            // A retried request gets its first reply again. Repeating the change could undo a later one.
             if revision <= before {
                 return Err(ApiError::unknown_outcome(
                     "an earlier attempt has approved the change of the members; see `quorate member list`, and ask again if it was not made",

@@ -72,7 +72,7 @@ impl RescuedLog {
         Ok(earlier.unwrap_or_else(|| self.files.tree.clone()))
     }
 
-    /// The items after the tree that [`repair`](Self::repair) has returned.
+    /// The items that can be rescued. Pass the result of [`repair`](Self::repair) as `earlier`.
     pub fn items(&self, earlier: &Frontier) -> impl Iterator<Item = Vec<u8>> {
         read_on(&self.files, earlier.size()).chain(self.replayed.iter().cloned())
     }

@@ -42,7 +42,8 @@ pub struct Report {
     pub syncs: Vec<(u64, u64)>,
     /// The regions without which the servers have no quorum.
     pub vital_regions: BTreeSet<String>,
-    /// For each node that has failed three times within an hour and is up again, a group that no other node could lead.
+    /// For each node that has failed three times within an hour and is up again, a group that no
+    /// other node could lead.
     pub sole_contenders: BTreeMap<NodeName, Option<GroupName>>,
     /// Whether the sizes of the quorums were chosen by an operator.
     pub has_flexible_quorums: bool,
@@ -236,7 +237,7 @@ fn sole_contenders(state: &State, events: &Events) -> BTreeMap<NodeName, Option<
         let sole = groups.find(|it| !has_other_leader(state, it, own));
         Some((node.clone(), sole.cloned()))
     };
-    // One incident can end the sessions of all nodes, and their groups are too many to visit.
+    // Only nodes that flap: after one incident that hit all nodes, this would visit every group.
     failures.retain(|_, count| *count > 2);
     failures.into_keys().filter_map(of_node).collect()
 }

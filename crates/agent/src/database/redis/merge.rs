@@ -260,8 +260,8 @@ impl RedisTarget {
         Ok(())
     }
 
-    /// Runs the merge script. If it is slow, and a command or `merge_check` may be the cause, returns
-    /// an error that stops retries: they could hang one primary after another.
+    /// Runs the merge script. If it is slow, and a command or `merge_check` may be the cause,
+    /// returns an error that stops retries: they could hang one primary after another.
     async fn run_script(&mut self, pipeline: Pipeline, steps: &[Step]) -> io::Result<Frame> {
         let since = Instant::now();
         let reply = run(&mut self.connection, pipeline).await;

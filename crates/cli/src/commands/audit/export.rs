@@ -112,7 +112,7 @@ impl<'a> Export<'a> {
 /// A checkpoint, and the tree over the items before `from` and those that have expired.
 pub(super) async fn begin_at(client: &Client, from: u64) -> anyhow::Result<(String, Frontier)> {
     let log = summary(client).await?;
-    // Only an item has a proof, so a backup without news repeats the last one.
+    // A proof needs an existing item, so an export with no new items repeats the last one.
     let from = from.saturating_sub((from == log.size).into());
     let from = from.max(log.complete_from);
     if from == 0 {
