@@ -192,7 +192,7 @@ impl Saver {
                 "{}: warning: cannot save the diverged writes: {why}",
                 self.shard
             ));
-            // The fence may close the first attempt's connections, which needs no alert.
+            // One failure may be a closed connection, which needs no alert.
             if self.retry.is_some() {
                 self.tails.note_failure(&shard, tail.range, why);
             }

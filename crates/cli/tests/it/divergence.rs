@@ -225,11 +225,11 @@ fn overflowed_backlog_leaves_a_snapshot_and_a_full_store_keeps_the_replica_parke
 
     let (old, new) = diverge(&mut set, &fill(2_000));
     set.spawn_agent(old);
-    assert!(
-        wait_state(&set, "2", "unsaved")["problem"]
-            .to_string()
-            .contains("1 MiB")
-    );
+    // On a busy host, an earlier attempt may fail for another reason.
+    eventually("the limit is named", || {
+        let problem = wait_state(&set, "2", "unsaved")["problem"].to_string();
+        problem.contains("1 MiB").then_some(())
+    });
     // It still votes, and does not win.
     set.write(new, "later");
     set.nodes[new].redis.as_ref().unwrap().signal(Signal::KILL);

@@ -16,6 +16,7 @@ use crate::resp::{Connection, Frame, Pipeline, text_of};
 const LOOK_BACK_BYTES: u64 = 4 << 20;
 /// Expiry times are fetched in one round trip for each chunk of the stream.
 const CHUNK_BYTES: u64 = 16 << 10;
+const OPEN_TRIES: u32 = 4;
 const LOOKUPS_TOGETHER: usize = 10_000;
 /// Without the fence, only the pause keeps writes out if the agent dies before it parks the server.
 const UNFENCED_PAUSE: std::time::Duration = std::time::Duration::from_hours(365 * 24);
@@ -28,13 +29,26 @@ pub(in crate::database) struct Source {
 }
 
 impl Source {
-    /// A parked server refuses `PSYNC`, so it becomes a primary for a moment. The pause keeps
-    /// writes out, even without the fence, and keeps keys from expiring.
+    /// Tries again at once if the fence closes the connections. It does so if its timer fires in the
+    /// moment in which the server is a primary.
     pub(in crate::database) async fn open(
         config: &RedisConfig,
         run: &str,
         tail: &Tail,
     ) -> io::Result<Self> {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+        for _ in 1..OPEN_TRIES {
+            match Self::try_open(config, run, tail).await {
+                Err(it) if matches!(it.kind(), BrokenPipe | ConnectionReset | UnexpectedEof) => {}
+                opened => return opened,
+            }
+        }
+        Self::try_open(config, run, tail).await
+    }
+
+    /// A parked server refuses `PSYNC`, so it becomes a primary for a moment. The pause keeps
+    /// writes out, even without the fence, and keeps keys from expiring.
+    async fn try_open(config: &RedisConfig, run: &str, tail: &Tail) -> io::Result<Self> {
         in_time(async {
             let login = config.login();
             let mut control = Connection::open(&config.address, &login).await?;
