@@ -464,13 +464,17 @@ async fn remove(context: &Context, args: &NodeArgs) -> anyhow::Result<u8> {
         has_left,
     )
     .await?;
-    let tails = context.client()?.divergences(Some(&node)).await?;
-    let first = match tails.iter().find(|it| it.tail.state.is_open()) {
-        Some(open) => format!(
+    let tails = context.client()?.divergences(Some(&node)).await;
+    let first = match tails.map(|all| all.into_iter().find(|it| it.tail.state.is_open())) {
+        Ok(Some(open)) => format!(
             "it has the writes of divergence {0}, so see `quorate divergence show {0}` first, then ",
             open.id
         ),
-        None => String::new(),
+        Ok(None) => String::new(),
+        // The removal is done all the same.
+        Err(_) => {
+            "it may have diverged writes, so see `quorate divergence list` first, then ".into()
+        }
     };
     let said = format!(
         "{node} has left `{}`; {first}stop its agent and its Redis, and run `quorate op forget {node}`",
