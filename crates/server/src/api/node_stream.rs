@@ -388,10 +388,15 @@ impl<'a> NodeStream<'a> {
         if is_open && is_listed && self.tell_standing(state, false).await.is_err() {
             return End;
         }
+        self.send_last().await;
+        refuse(self.down, denied).await
+    }
+
+    /// Sends the waiting answers before the stream ends.
+    async fn send_last(&mut self) {
         for message in self.ready.drain(..) {
             let _ = self.down.send(Ok(message)).await; // the stream ends either way
         }
-        refuse(self.down, denied).await
     }
 
     /// Tells the history if the node was silent with its connection open.
@@ -415,9 +420,7 @@ impl<'a> NodeStream<'a> {
     async fn gone(&mut self) -> End {
         self.ready
             .push_back(SessionDown::Plain(NodeDown::SessionGone));
-        for message in self.ready.drain(..) {
-            let _ = self.down.send(Ok(message)).await; // the stream ends either way
-        }
+        self.send_last().await;
         End
     }
 
