@@ -146,6 +146,14 @@ impl ApprovalStore {
         Ok(())
     }
 
+    /// Drops what a removed user has asked for or approved: the next one of that name is another.
+    pub(crate) fn forget_user(&mut self, name: &str) {
+        self.waiting.retain(|_, waiting| {
+            waiting.approved_by.retain(|it| it.as_str() != name);
+            waiting.by.as_str() != name
+        });
+    }
+
     /// False if the action already needs just that.
     pub(crate) fn require(
         &mut self,

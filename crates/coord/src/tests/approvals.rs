@@ -92,6 +92,26 @@ fn a_change_is_made_by_its_last_approval() {
 }
 
 #[test]
+fn a_new_user_inherits_no_requests_or_approvals_of_a_removed_one() {
+    let mut world = governed();
+    let level = quorate_types::FeatureLevel(3);
+    world.apply(Command::RaiseFeatureLevel { level }).unwrap();
+    let replace = |world: &mut World, name: &str, given| {
+        let change = AuthChange::DeleteUser { name: name.into() };
+        let caller = caller("ada", &world.state);
+        world.by("ada", Command::Auth { caller, change }).unwrap();
+        world.change("ada", grant(name, role(given, ""))).unwrap();
+    };
+    let change = waits(&world.by("otto", delete("jobs/1")));
+    world.approve("amy", change).unwrap();
+    replace(&mut world, "amy", AccessRole::Approver);
+    assert_eq!(missing(&world.approve("abe", change)), 1);
+    replace(&mut world, "otto", AccessRole::Operator);
+    let gone = world.approve("amy", change);
+    assert_eq!(gone, Err(Rejection::UnknownChange { change }));
+}
+
+#[test]
 fn the_record_tells_who_approved_a_change_and_who_overrode_it() {
     let mut world = governed();
     let record = AccessChange::Record { is_on: true };
