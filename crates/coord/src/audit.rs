@@ -395,8 +395,15 @@ impl State {
                 found.moves.append(&mut unordered.moves);
             }
         }
+        // The keys of groups follow elections, which the command's user has not ordered.
+        let is_own_key = !self.has_planners()
+            || matches!(
+                envelope.command,
+                Command::Kv { .. } | Command::RevokeLease { .. }
+            );
         let by = match found.changes.first().or(found.keys.first()) {
-            Some(Change::Ordered { .. } | Change::Key { .. }) => user_of(envelope),
+            Some(Change::Ordered { .. }) => self.user_of(envelope),
+            Some(Change::Key { .. }) if is_own_key => self.user_of(envelope),
             // Nobody ordered the others: a session expired, say.
             _ => {
                 found.moves.append(&mut unordered.moves);
@@ -405,6 +412,17 @@ impl State {
         };
         self.add_items(&by, envelope.trace, found, cx.events);
         self.add_items(&servers(), TraceId::default(), unordered, cx.events);
+    }
+
+    /// Who sent a command: in the key space a token may name the user.
+    fn user_of(&self, envelope: &Envelope) -> Principal {
+        let user = match &envelope.command {
+            Command::Kv { caller, .. } | Command::RevokeLease { caller, .. } => caller.as_ref(),
+            Command::Auth { caller, .. } if self.has_planners() => caller.as_ref(),
+            _ => None,
+        };
+        user.and_then(|caller| Principal::new(&caller.user).ok())
+            .unwrap_or_else(|| envelope.principal.clone())
     }
 
     fn note_wall(&mut self, now: WallTime) {
@@ -579,16 +597,6 @@ fn move_of(state: &State, event: &Event) -> Option<Move> {
         node: tenure.node.clone(),
         moved,
     })
-}
-
-/// Who sent a command: in the key space a token may name the user.
-fn user_of(envelope: &Envelope) -> Principal {
-    let user = match &envelope.command {
-        Command::Kv { caller, .. } | Command::RevokeLease { caller, .. } => caller.as_ref(),
-        _ => None,
-    };
-    user.and_then(|caller| Principal::new(&caller.user).ok())
-        .unwrap_or_else(|| envelope.principal.clone())
 }
 
 /// What somebody ordered, or the servers decided.

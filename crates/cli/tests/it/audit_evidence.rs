@@ -171,6 +171,13 @@ fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
         ])
         .fails(4, "can prove checkpoints");
     restored.run(&["audit", "verify"]).ok();
+    restored
+        .run(&["audit", "export", &log])
+        .fails(4, "another audit log");
+    let new = format!("{log}.new");
+    for _ in 0..2 {
+        restored.run(&["audit", "export", &new]).ok();
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::io::{BufWriter, Write};
 use std::path::Path;
 
+use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use quorate_client::Client;
@@ -14,10 +15,11 @@ use serde::{Deserialize, Serialize};
 use super::keys::{encode_history, fetch_history, parse_checkpoint};
 use super::query::{read_range, summary};
 use super::verify::check_root;
+use super::witness::continuation;
 use crate::commands::snapshot::Aside;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
-use crate::output;
+use crate::{input, output};
 
 /// The first line. Hashes are in base64.
 #[derive(Serialize, Deserialize)]
@@ -139,8 +141,32 @@ pub(super) fn extent(from: u64, size: u64) -> String {
     }
 }
 
+/// Refuses to replace the export of a log that this one does not continue: it may be the only copy.
+async fn check_replaceable(client: &Client, path: &Path) -> anyhow::Result<()> {
+    let read = || {
+        let first = input::read_lines(path).ok()?.next()?.ok()?;
+        let head: Head = serde_json::from_str(&first).ok()?;
+        parse_checkpoint(&head.checkpoint).ok()
+    };
+    let Some(old) = path.is_file().then(read).flatten() else {
+        return Ok(());
+    };
+    let doing = || format!("compare the log with the export `{}`", path.display());
+    let (_, is_continued) = continuation(client, Some(&old)).await.with_context(doing)?;
+    if is_continued {
+        return Ok(());
+    }
+    let message = format!(
+        "`{}` has another audit log, such as the one before a restore",
+        path.display()
+    );
+    let hint = "name another file, or move that one away";
+    Err(Failure::new(Code::Conflict, message).with_hint(hint).into())
+}
+
 pub(super) async fn export(context: &Context, path: &Path, from: u64) -> anyhow::Result<u8> {
     let client = context.client()?;
+    check_replaceable(&client, path).await?;
     let (note, mut tree) = begin_at(&client, from).await?;
     let (checkpoint, from) = (parse_checkpoint(&note)?, tree.size());
     let mut export = Export::begin(

@@ -156,11 +156,26 @@ async fn note_gaps(
     times: &RangeInclusive<u64>,
 ) -> anyhow::Result<()> {
     let mut gap: Option<Line> = None;
-    let note = |gap: Option<Line>, end_ms: u64| {
+    // `next` is the servers' line after the gap. A restored log that is on has an election there.
+    let note = |gap: Option<Line>, next: Option<&Line>| {
+        let end_ms = next.map_or(u64::MAX, |it| it.at_ms);
         if let Some(gap) = gap.filter(|it| it.at_ms <= *times.end() && end_ms >= *times.start()) {
             output::note(match gap.facts.change {
-                Some(Message::Restored { .. }) => "note: the audit log begins with a restore; earlier items are in the old cluster's export".into(),
-                _ => format!("note: the audit log has a gap, since it was turned off: {}", gap.text()),
+                Some(Message::Restored { .. }) => {
+                    let was_off = next.is_none_or(|it| turns_log(it) == Some(true));
+                    let off = if was_off {
+                        ", and then has a gap, since it was off"
+                    } else {
+                        ""
+                    };
+                    format!(
+                        "note: the audit log begins with a restore{off}; earlier items are in the old cluster's export"
+                    )
+                }
+                _ => format!(
+                    "note: the audit log has a gap, since it was turned off: {}",
+                    gap.text()
+                ),
             });
         }
     };
@@ -173,13 +188,13 @@ async fn note_gaps(
         {
             output::note(format!("note: the audit log begins later: {}", line.text()));
         }
-        note(gap.take(), line.at_ms);
+        note(gap.take(), Some(&line));
         let is_restore = matches!(line.facts.change, Some(Message::Restored { .. }));
         gap = (is_restore || turns_log(&line) == Some(false)).then_some(line);
         Ok(())
     };
     read_server_lines(client, range, follow).await?;
-    note(gap, u64::MAX);
+    note(gap, None);
     Ok(())
 }
 

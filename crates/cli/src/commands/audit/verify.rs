@@ -59,10 +59,18 @@ fn decode_hashes(hashes: &[String]) -> Option<Vec<Hash>> {
         .collect()
 }
 
+/// Serde would take an array of the values too, which tools that read fields by name would miss.
+fn parse_object<T: serde::de::DeserializeOwned>(line: &str) -> serde_json::Result<T> {
+    match line.trim_start().starts_with('{') {
+        true => serde_json::from_str(line),
+        false => Err(serde::de::Error::custom("expected an object")),
+    }
+}
+
 /// The number and the hash of a line's item.
 fn read_item(at: usize, line: &str) -> Result<(u64, Hash), Failure> {
     let found: ItemLine =
-        serde_json::from_str(line).map_err(|it| changed(format!("line {at} is no item: {it}")))?;
+        parse_object(line).map_err(|it| changed(format!("line {at} is no item: {it}")))?;
     let item = BASE64.decode(&found.item).unwrap_or_default();
     match ItemLine::new(found.number, &item) {
         Ok(expected) if expected == found => Ok((found.number, hash_of(&item))),
@@ -145,14 +153,13 @@ impl VerifyArgs {
                 })
             });
         let (_, first) = lines.next().transpose()?.unwrap_or_default();
-        let head: Head = serde_json::from_str(&first).map_err(|error| {
-            match first.contains("\"checkpoint\"") {
+        let head: Head =
+            parse_object(&first).map_err(|error| match first.contains("\"checkpoint\"") {
                 true => changed(format!("its first line: {error}")),
                 false => unusable(
                     "it does not begin with the checkpoint of an exported audit log".into(),
                 ),
-            }
-        })?;
+            })?;
         let checkpoint = parse_checkpoint(&head.checkpoint)?;
         let mut items = lines.map(|line| line.and_then(|(at, line)| read_item(at, &line)));
         let Some(proof) = &head.proof else {
