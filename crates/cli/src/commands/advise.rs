@@ -103,7 +103,7 @@ fn clock_skew(reports: &[Report]) -> Option<String> {
 impl AdviseArgs {
     /// The servers' histories, and why others are missing.
     async fn gather(&self, context: &Context) -> anyhow::Result<(Vec<Report>, Vec<String>)> {
-        let endpoints = super::status::all_endpoints(context).await?;
+        let members = super::status::members_with_state(context).await?;
         let ask = async |endpoint: &String| {
             let document = context
                 .client_of(std::slice::from_ref(endpoint))?
@@ -111,23 +111,30 @@ impl AdviseArgs {
                 .await?;
             anyhow::Ok(serde_json::from_str::<Report>(&document.json)?)
         };
-        let (mut reports, mut errors) = (Vec::new(), Vec::new());
-        for (answer, endpoint) in join_all(endpoints.iter().map(ask))
-            .await
-            .into_iter()
-            .zip(&endpoints)
-        {
-            match answer {
-                Ok(report) => reports.push(report),
-                Err(error) => errors.push(error.context(endpoint.clone())),
+        // An endpoint may be a load balancer, so only a report says which server it is from.
+        let (mut reports, mut error) = (BTreeMap::new(), None);
+        let mut take = |answers: Vec<anyhow::Result<Report>>| {
+            for answer in answers {
+                match answer {
+                    Ok(report) => drop(reports.insert(report.id, report)),
+                    Err(failed) => error = Some(failed),
+                }
             }
-        }
-        if reports.is_empty()
-            && let Some(error) = errors.pop()
-        {
+            let lacking = members.iter().filter(|it| !reports.contains_key(&it.0));
+            Vec::from_iter(lacking)
+        };
+        let lacking = take(join_all(context.endpoints().iter().map(ask)).await);
+        let own = lacking.iter().filter_map(|it| it.1.as_ref());
+        let own = own.filter(|it| !context.endpoints().contains(it));
+        let lacking = take(join_all(own.map(ask)).await);
+        if let Some(error) = error.filter(|_| reports.is_empty()) {
             return Err(error);
         }
-        Ok((reports, errors.iter().map(|it| format!("{it:#}")).collect()))
+        let missing = lacking.iter().map(|(id, endpoint)| {
+            let at = endpoint.as_deref().unwrap_or("an unknown address");
+            format!("server {id} at {at}, which has sent no history")
+        });
+        Ok((reports.into_values().collect(), missing.collect()))
     }
 
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {

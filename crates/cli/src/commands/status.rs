@@ -177,14 +177,22 @@ async fn ask_all(context: &Context, members_too: bool) -> anyhow::Result<Vec<Ask
     .into())
 }
 
-/// The endpoint of each member, whether it answers or not. Witnesses are left out.
-pub(super) async fn all_endpoints(context: &Context) -> anyhow::Result<Vec<String>> {
-    let is_witness = |of: &ServerStatus| of.members.iter().any(|it| it.id == of.id && it.witness);
-    let asked = ask_all(context, true).await?.into_iter();
-    Ok(asked
-        .filter(|it| !it.status.as_ref().is_some_and(is_witness))
-        .map(|it| it.endpoint)
-        .collect())
+/// The members but for witnesses, each with its own endpoint if it has published one.
+pub(super) async fn members_with_state(
+    context: &Context,
+) -> anyhow::Result<Vec<(ReplicaId, Option<String>)>> {
+    let asked = ask_all(context, true).await?;
+    let answered = (asked.iter()).filter_map(|it| Some((&it.endpoint, it.status.as_ref()?)));
+    let (endpoint, newest) =
+        (answered.max_by_key(|(_, it)| it.config_epoch)).expect("one has answered");
+    let members = newest.members.iter().filter(|it| !it.witness).map(|it| {
+        let address = Some(&it.client_address).filter(|it| !it.is_empty());
+        (
+            it.id,
+            address.map(|it| format!("{}://{it}", scheme_of(endpoint))),
+        )
+    });
+    Ok(members.collect())
 }
 
 /// The warnings of all members that answer.

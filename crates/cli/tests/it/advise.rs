@@ -98,32 +98,24 @@ fn a_crash_loop_is_flapping_and_needs_no_longer_ttl() {
         flapping = node(&cluster, "n1", "1s");
     }
     await_phase(&cluster, "n1", "active");
-    assert!(eventually("flapping", || command(&cluster, "node_flaps")).contains("contend"));
+    let priority = advised(&cluster, "node_flaps");
     assert_eq!(command(&cluster, "ttl_too_short"), None);
-    let _steady = Process::spawn(
-        &mut cluster.quorate(&["contend", "n1", "--name", "n2", "--", "sleep", "600"]),
-    );
-    eventually("n2 contends", || {
-        run(&cluster, "why n1").contains("n2").then_some(())
-    });
-    assert!(command(&cluster, "node_flaps").unwrap().contains("drain"));
-    run(&cluster, "node cordon n2");
-    assert!(command(&cluster, "node_flaps").is_some_and(|it| !it.contains("drain")));
-    run(&cluster, "node uncordon n2");
     flapping.kill();
+    await_phase(&cluster, "n1", "vacant");
+    let contend = |words: &str| {
+        let words = format!("contend n1 --ttl 1s {words} -- sleep 600");
+        Process::spawn(&mut cluster.quorate(&Vec::from_iter(words.split(' '))))
+    };
+    // Alone it still leads, and with a second contender its crashes cost nothing.
+    let mut flapping = contend(&format!("--name n1 --priority {priority}"));
+    await_phase(&cluster, "n1", "active");
+    let _steady = contend("--name n2");
     eventually("n2 leads", || {
         run(&cluster, "why n1").contains("active, n2").then_some(())
     });
-    let _back = node(&cluster, "n1", "1s");
-    eventually("n1 is back", || {
-        run(&cluster, "node list").contains("n1").then_some(())
-    });
-    let drain = eventually("a drain", || {
-        command(&cluster, "node_flaps").filter(|it| it.contains("drain"))
-    });
-    run(&cluster, &drain.replace("quorate ", "").replace('\'', ""));
-    assert!(run(&cluster, "why n1").contains("active, n2"));
-    assert_eq!(command(&cluster, "node_flaps"), None);
+    let tenure = await_phase(&cluster, "n1", "active");
+    flapping.kill();
+    assert_eq!(await_phase(&cluster, "n1", "active"), tenure);
 }
 
 #[test]

@@ -211,6 +211,23 @@ async fn a_client_behind_a_balancer_leaves_a_server_without_a_leader() {
         .unwrap();
 }
 
+#[test]
+fn advice_behind_a_balancer_names_the_server_whose_history_is_missing() {
+    let mut cluster = Cluster::start();
+    let targets = [0, 1].map(|it| cluster.endpoint(it).replace("http://", ""));
+    let (endpoint, _) = balance(targets, Arc::default());
+    let missing = || {
+        let said = run(quorate().args(["advise", "-o", "json", "--endpoints", &endpoint]));
+        let found: serde_json::Value = said.out.parse().unwrap_or_default();
+        found["missing"].to_string()
+    };
+    eventually("all histories", || (missing() == "[]").then_some(()));
+    cluster.server(2).kill();
+    eventually("one is missing", || {
+        missing().contains("server 3 at").then_some(())
+    });
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_behind_a_balancer_leaves_a_server_that_never_answers() {
     let (frozen, served) = (TcpListener::bind("127.0.0.1:0").unwrap(), Cluster::start());

@@ -28,7 +28,7 @@ impl Dates {
 
     pub(super) fn unix_ms(&self, at: ClusterTime) -> Option<u64> {
         let (step, unix_ms) = self.0.iter().rfind(|it| it.0 <= at).or(self.0.front())?;
-        Some((unix_ms + at.0).saturating_sub(step.0))
+        Some(unix_ms.saturating_add(at.0).saturating_sub(step.0))
     }
 }
 

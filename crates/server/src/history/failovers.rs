@@ -34,7 +34,6 @@ struct Failover {
     began: SystemTime,
     groups: u64,
     unled: u64,
-    was_alone: bool,
     led: Failovers,
 }
 
@@ -126,6 +125,8 @@ impl Failover {
         // Handovers are routine, and a rebalance makes thousands.
         if cause != Cause::Released {
             tracing::info!(trace_id = %span.trace, ?cause, node, groups, unled, ms = led.leaderless_ms_max, "a failover has ended");
+        } else {
+            tracing::debug!(trace_id = %span.trace, node, groups, "a handover has ended");
         }
         let attributes = vec![
             KeyValue::new("quorate.cause", format!("{cause:?}")),
@@ -247,7 +248,6 @@ impl Tracker {
                 .any(|(id, at_ms)| *id == session && at_ms + ttl_ms >= at.unix_ms()),
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             was_unhealthy: false,
-            was_alone: failover.is_some_and(|it| it.was_alone),
             has_agent: at.state.knows_agent(&node),
             session,
             node,
@@ -273,7 +273,6 @@ impl Tracker {
                 was_connected: false,
                 back_after_ms: None,
                 was_unhealthy: true,
-                was_alone: false,
                 has_agent: true,
             };
             tokio::spawn(super::unhealthy::note_release(
@@ -317,12 +316,10 @@ impl Tracker {
                 began: at.now - Duration::from_millis(ttl_ms),
                 groups: 0,
                 unled: 0,
-                was_alone: false,
                 led: Failovers::default(),
             }
         });
         (failover.groups, failover.unled) = (failover.groups + 1, failover.unled + 1);
-        failover.was_alone |= cause == Cause::Expired && is_left();
         let phase_began =
             (traces.is_on() && failover.groups <= TRACED_GROUPS_MAX).then_some(at.now);
         self.gaps.insert(

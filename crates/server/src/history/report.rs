@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use quorate_coord::{Exclusion, State};
-use quorate_types::{Action, Cause, GroupName, NodeName, Principal, SessionId};
+use quorate_types::{Action, Cause, NodeName, Principal, ReplicaId, SessionId};
 use quorate_wire::api::{ApiError, QuorumShape};
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +17,8 @@ use crate::config::AutoCompaction;
 pub struct Report {
     /// The server's name.
     pub server: String,
+    /// The server's id.
+    pub id: ReplicaId,
     /// What outlasts a restart.
     pub events: Events,
     /// Sizes since the server's start, the older the fewer, and the current ones.
@@ -42,9 +43,6 @@ pub struct Report {
     pub syncs: Vec<(u64, u64)>,
     /// The regions without which the servers have no quorum.
     pub vital_regions: BTreeSet<String>,
-    /// For each node that has failed three times within an hour and is up again, a group that no
-    /// other node could lead.
-    pub sole_contenders: BTreeMap<NodeName, Option<GroupName>>,
     /// Whether the sizes of the quorums were chosen by an operator.
     pub has_flexible_quorums: bool,
     /// The most voters in one region, and the number of all voters.
@@ -141,9 +139,6 @@ pub struct Expiry {
     /// Whether an agent is known for the node.
     #[serde(default)]
     pub has_agent: bool,
-    /// Whether one of its groups had no other contender.
-    #[serde(default)]
-    pub was_alone: bool,
 }
 
 impl Expiry {
@@ -204,44 +199,6 @@ pub(super) fn sync_buckets(metrics: &str) -> Buckets {
     metrics.lines().filter_map(bucket).collect()
 }
 
-/// Whether a session other than `own` leads a group or could be elected, by the rules that elect.
-fn has_other_leader(state: &State, group: &GroupName, own: SessionId) -> bool {
-    let is_barred = |why: &Exclusion| {
-        matches!(
-            why,
-            Exclusion::SessionRevoked
-                | Exclusion::Withdrawing
-                | Exclusion::NotOpen { .. }
-                | Exclusion::Label { .. }
-                | Exclusion::TenuresMax { .. }
-                | Exclusion::NotAMember
-                | Exclusion::LacksRole
-        )
-    };
-    state.explain(group).is_some_and(|group| {
-        let holder = group.tenure.and_then(|it| it.holder);
-        let able = (group.others.iter()).filter(|it| !it.excluded.as_ref().is_some_and(is_barred));
-        able.map(|it| it.session).chain(holder).any(|it| it != own)
-    })
-}
-
-fn sole_contenders(state: &State, events: &Events) -> BTreeMap<NodeName, Option<GroupName>> {
-    let mut failures = BTreeMap::<_, usize>::new();
-    let since_ms = crate::clock::wall().0.saturating_sub(HOUR_MS);
-    for expiry in events.expiries.iter().filter(|it| it.at_ms >= since_ms) {
-        *failures.entry(&expiry.node).or_default() += 1;
-    }
-    let of_node = |node: &NodeName| {
-        let own = state.node(node)?.session?;
-        let mut groups = state.groups_contended(own).map(|it| &it.key.name);
-        let sole = groups.find(|it| !has_other_leader(state, it, own));
-        Some((node.clone(), sole.cloned()))
-    };
-    // Only nodes that flap: after one incident that hit all nodes, this would visit every group.
-    failures.retain(|_, count| *count > 2);
-    failures.into_keys().filter_map(of_node).collect()
-}
-
 impl ApiState {
     pub(crate) fn history_report(
         &self,
@@ -274,7 +231,7 @@ impl ApiState {
         samples.push(super::sampler::sample(self));
         Ok(Report {
             server: self.name.clone(),
-            sole_contenders: sole_contenders(&self.publisher.version().state, &events),
+            id: self.own,
             events,
             samples,
             quota_bytes: self.history.quota_bytes,

@@ -198,7 +198,7 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
 }
 
 /// `expiries` are of one node.
-fn flapping(expiries: &[&Expiry], reports: &[Report], now_ms: u64) -> Option<Advice> {
+fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
     let recent: Vec<_> = expiries
         .iter()
         .filter(|it| it.at_ms + FLAP_WINDOW_MS > now_ms && pause_ms(it).is_none())
@@ -207,43 +207,23 @@ fn flapping(expiries: &[&Expiry], reports: &[Report], now_ms: u64) -> Option<Adv
         &recent.first()?.node,
         recent.iter().map(|it| it.groups).sum::<u64>(),
     );
-    let advice = (recent.len() >= FLAPS_MIN && groups > 0).then(|| Advice {
+    // Unlike a drain, a low priority leaves no group without a leader.
+    (recent.len() >= FLAPS_MIN && groups > 0).then(|| Advice {
         code: "node_flaps",
         problem: format!("node {node} is flapping: it crashes or loses its network, and returns"),
         evidence: format!("it failed {} times in the last hour, which cost {groups} failovers", recent.len()),
-        effect: "it is not elected until you have repaired and uncordoned it; run this while it is up, and only if its groups have another contender that may be elected".into(),
-        command: format!("quorate node drain -- '{}'", node.as_str().replace('\'', r"'\''")),
-    })?;
-    // While the node is down, only its last failure tells.
-    let group = match reports.iter().find_map(|it| it.sole_contenders.get(node)) {
-        Some(Some(group)) => format!("group {group}"),
-        None if recent.last()?.was_alone => "a group".to_owned(),
-        Some(None) => return Some(advice),
-        None => {
-            return Some(Advice {
-                effect: "it is down; ask again while it is up, to learn whether its groups can do without it".into(),
-                command: "quorate advise".into(),
-                ..advice
-            });
-        }
-    };
-    Some(Advice {
-        effect: format!(
-            "{group} has no other contender, so do not drain it; a second contender takes over while this node is down"
-        ),
-        command: "quorate contend GROUP -- COMMAND   # on another host".into(),
-        ..advice
+        effect: "until it is repaired, give it a lower priority than the other contenders, so that it leads only where no other can. A group without another contender needs one on a second host".into(),
+        command: "quorate contend --priority -1 ...   # or `priority` in the SDK's options, or a higher `replica-priority` for Redis".into(),
     })
 }
 
-/// Draining several nodes could leave no contender, and their cause is probably a common one.
 fn one_for_all(one: Advice, others: usize) -> Advice {
     if others == 0 {
         return one;
     }
     Advice {
-        problem: format!("{}; {others} more have failed repeatedly, or are cordoned", one.problem),
-        effect: "look for a common cause, such as a release or a network; draining them all could leave groups without a leader".into(),
+        problem: format!("{}; so do {others} more", one.problem),
+        effect: "look for a common cause, such as a release or a network".into(),
         command: "quorate audit all --since 1h".into(),
         ..one
     }
@@ -293,18 +273,9 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
             .filter(|it| it.admission != NodeAdmission::Open)
             .map(|it| &it.spec.name)
             .collect();
-        by_node.retain(|node, all| {
-            !closed.contains(node)
-                && all
-                    .iter()
-                    .filter(|it| it.at_ms + FLAP_WINDOW_MS > now_ms)
-                    .count()
-                    > 1
-        });
-        let flaps = by_node
-            .values()
-            .find_map(|it| flapping(it, reports, now_ms));
-        advice.extend(flaps.map(|it| one_for_all(it, by_node.len() - 1 + closed.len())));
+        by_node.retain(|node, _| !closed.contains(node));
+        let mut flaps = by_node.values().filter_map(|it| flapping(it, now_ms));
+        advice.extend(flaps.next().map(|it| one_for_all(it, flaps.count())));
     }
     advice
 }
