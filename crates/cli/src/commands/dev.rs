@@ -21,7 +21,7 @@ pub(crate) struct DevArgs {
     #[arg(long, default_value_t = quorate_server::config::CLIENT_PORT)]
     port: u16,
     /// Log filter, as of `quorate server`.
-    #[arg(long, value_name = "FILTER", default_value = "warn")]
+    #[arg(long, value_name = "FILTER", default_value = LOG_FILTER)]
     log_filter: String,
 }
 
@@ -32,6 +32,8 @@ struct Started<'a> {
 }
 
 const SERVERS: u16 = 3;
+/// The servers start one after the other, so the first would warn that it cannot reach the rest.
+const LOG_FILTER: &str = "warn,quorate_server::peer::dial=error";
 
 impl DevArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {

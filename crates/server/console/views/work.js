@@ -23,8 +23,8 @@ import {
  * @typedef {{number: number, title: string, by: string, at_ms: number, status: string,
  *   paused?: string, steps: number, steps_done: number, steps_succeeded: number,
  *   steps_skipped: number, is_over: boolean, is_cancelled: boolean}} Operation
- * @typedef {{stage: string, step: {run: string, arguments: string[]}, status: string,
- *   node: string | null, said: string}} Step
+ * @typedef {{stage: string, status: string, node: string | null, said: string,
+ *   step: {run: string, arguments: string[], on: {node?: string, leader?: string}}}} Step
  * @typedef {{number: number, what: string, by: string, left_ms: number, approvals: number,
  *   from: string, approved_by: string[]}} Change
  * @typedef {{id: number, found_at: number, tail: {shard: {name: string}, node: string,
@@ -57,13 +57,19 @@ export function operations(page) {
   return [card("", rows), pager(page)];
 }
 
+/** @param {Step} it */
+function placeOf({ node, step: { on } }) {
+  if (!node && on.leader) return ["the leader of ", groupLink(on.leader)];
+  return nodeLink(node ?? on.node ?? null);
+}
+
 /** @param {Page<Step> & {operation: Operation}} page */
 export function operation(page) {
   const { number, title, paused, is_over } = page.operation;
   const state = stateOf(page.operation);
   const steps = table(page.items, "It has no more steps.", {
     Stage: (it) => it.stage,
-    Node: (it) => nodeLink(it.node),
+    Node: placeOf,
     Command: (it) => h("code", {}, [it.step.run, ...it.step.arguments].join(" ")),
     State: (it) => badge(it.status),
     Details: (it) => it.said,

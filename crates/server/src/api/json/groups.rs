@@ -1,7 +1,7 @@
 //! Groups and nodes.
 
 use quorate_coord::Group;
-use quorate_types::{Action, Cause, GroupName, Phase};
+use quorate_types::{Action, GroupName, Phase};
 use serde_json::{Value, json};
 
 use super::{Answer, Ask, parse};
@@ -86,7 +86,7 @@ impl Ask {
             Some(json!({
                 "node": it.node, "tenure": it.number, "token": it.token,
                 "began_ms": date(began), "ended_ms": ended_ms, "cause": cause,
-                "was_waited_out": it.revoked_for.is_some() && it.cause != Cause::Released,
+                "was_waited_out": it.revoked_for.is_some(),
             }))
         });
         let current = group.tenure.as_ref().and_then(|it| {
