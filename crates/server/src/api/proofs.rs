@@ -67,14 +67,13 @@ impl ApiState {
         let version = self.version_at(Freshness::default()).await?;
         let state = &version.state;
         self.check_key(state)?;
+        // Even the reason for a refusal would tell who leads another team's group.
+        let group = Some(request.group.as_str());
+        access::allow(state, &caller.principal, Action::View, group)?;
         let (session, mut proof) = proven(state, request, issuer(self.cluster))?;
         let is_stranger = state.is_ownerless(session)
             && state
-                .allow(
-                    &caller.principal,
-                    Action::Contend,
-                    Some(request.group.as_str()),
-                )
+                .allow(&caller.principal, Action::Contend, group)
                 .is_err();
         if is_stranger || state.allow_session(&caller.principal, session).is_err() {
             let message = format!(
