@@ -22,7 +22,7 @@ pub struct RecordFiles {
 
 impl RecordFiles {
     /// Opens the files for a state with `durable` items. Later items are cut off, because the log
-    /// makes them again. So no damage keeps a server from starting.
+    /// makes them again. So no damaged content keeps a server from starting.
     ///
     /// # Errors
     /// [`StorageError`]: stop, and show its hint.

@@ -63,6 +63,12 @@ impl RecordFolder {
         Self(data_dir.join("record"))
     }
 
+    /// Where an operator may put a backup of any server's folder, as a source for repairs.
+    #[must_use]
+    pub fn backup(&self) -> Self {
+        Self(self.0.with_file_name("record-backup"))
+    }
+
     pub(crate) fn path_of(&self, first: u64, ending: &str) -> PathBuf {
         self.0.join(format!("{first:020}.{ending}"))
     }

@@ -138,3 +138,39 @@ fn damage_on_all_servers_is_reported_and_later_items_stay_readable() {
             .contains(&format!("WITHOUT the {after} earlier"))
     );
 }
+
+#[test]
+fn a_backup_repairs_its_items_and_costs_no_later_ones() {
+    let mut cluster = Cluster::start();
+    recorded(&cluster);
+    create_groups(&cluster, "early", 5);
+    ask(&cluster, 0, &["audit", "verify"]).ok();
+    let (folder, saved) = (
+        cluster.data_dir(0).join("record"),
+        cluster.directory().join("saved"),
+    );
+    fs::create_dir(&saved).unwrap();
+    for path in files(&folder) {
+        fs::copy(&path, saved.join(path.file_name().unwrap())).unwrap();
+    }
+    create_groups(&cluster, "late", 5);
+    let whole = ask(&cluster, 0, &["audit", "all"]).ok();
+    // All at once, or the others would repair the first.
+    (0..3).for_each(|it| drop(ask(&cluster, it, &["audit", "verify"]).ok()));
+    (0..3).for_each(|it| cluster.server(it).signal(rustix::process::Signal::STOP));
+    for server in 0..3 {
+        let path = files(&cluster.data_dir(server).join("record")).remove(0);
+        let mut bytes = fs::read(&path).unwrap();
+        bytes[20] ^= 1;
+        fs::write(path, bytes).unwrap();
+    }
+    (0..3).for_each(|it| cluster.server(it).signal(rustix::process::Signal::CONT));
+    assert_ne!(ask(&cluster, 0, &["audit", "verify"]).code, 0);
+    fs::rename(saved, folder.with_file_name("record-backup")).unwrap();
+    for server in 0..3 {
+        eventually("the log is repaired", || {
+            let said = ask(&cluster, server, &["audit", "all"]);
+            (said.code == 0 && said.out.starts_with(&whole)).then_some(())
+        });
+    }
+}

@@ -17,6 +17,15 @@ fn save_keys(cluster: &Cluster, name: &str) -> String {
     file(cluster, name)
 }
 
+/// The lines of items with their values, but without the fields' names.
+fn as_arrays(items: &str) -> String {
+    let array = |line: &str| {
+        let it: Value = line.parse().unwrap();
+        format!("[{},{},{}]\n", it["item"], it["number"], it["said"])
+    };
+    items.lines().map(array).collect()
+}
+
 #[test]
 fn a_file_with_anything_unproven_is_refused() {
     let cluster = Cluster::start();
@@ -28,6 +37,7 @@ fn a_file_with_anything_unproven_is_refused() {
         &["export", "--from-item", "1"],
         &["prove", "2"],
     ] {
+        drop(fs::remove_file(&path));
         cluster.run(&[&["audit"], command, &[&path]].concat()).ok();
         let whole = fs::read_to_string(&path).unwrap();
         let verify = |text: &str| {
@@ -38,6 +48,7 @@ fn a_file_with_anything_unproven_is_refused() {
         let (head, items) = whole.split_once('\n').unwrap();
         for changed in [
             format!("{head}\n{whole}"),
+            format!("{head}\n{}", as_arrays(items)),
             format!("{whole}{items}"),
             format!("{head}\n"),
             whole.replacen('{', r#"{"note":"approved","#, 1),
@@ -178,6 +189,12 @@ fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
     for _ in 0..2 {
         restored.run(&["audit", "export", &new]).ok();
     }
+    restored
+        .run(&["audit", "export", &new, "--from-item", "1"])
+        .fails(4, "items before number 1");
+    restored
+        .run(&["audit", "prove", "0", &new])
+        .fails(4, "has an export");
 }
 
 #[test]

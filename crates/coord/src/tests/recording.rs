@@ -146,7 +146,7 @@ fn a_recorded_key_of_a_group_names_no_user_for_its_election() {
     let tenure = world.group("a").tenure_key().unwrap();
     let reports = vec![(
         tenure,
-        crate::Report::Ready {
+        quorate_types::Report::Ready {
             position: Default::default(),
         },
     )];

@@ -13,7 +13,7 @@ use super::exchange::{Fetcher, HASHES_TOGETHER, Pieces};
 /// One guess at where the right hashes are.
 #[derive(Clone, Copy)]
 struct Source {
-    /// `None`: this server's items.
+    /// `None`: this server's items, and its backup.
     peer: Option<ReplicaId>,
     /// Whether stored hashes are replaced too, or only the missing ones.
     replaces: bool,
@@ -34,6 +34,23 @@ fn hash_items(reader: &RecordReader, range: Range<u64>) -> Vec<Hash> {
             .for_each(|(hash, item)| *hash = hash_of(&item));
     }
     hashes
+}
+
+/// The backup's hashes in a range, and beyond those the hashes of this server's items.
+fn local_hashes(reader: &RecordReader, range: Range<u64>) -> Vec<Hash> {
+    let saved = (reader.folder.backup()).read_hashes(0, range.start, range.end - range.start);
+    let pairs = saved.into_iter().zip(hash_items(reader, range));
+    Vec::from_iter(pairs.map(|(saved, own)| if saved == MISSING_HASH { own } else { saved }))
+}
+
+/// The backup's proven items from a number on, or else from its nearest later file.
+fn backup_items(reader: &RecordReader, from: u64) -> Option<Pieces> {
+    let backup = reader.folder.backup();
+    let later = backup.firsts().into_iter().filter(|it| *it > from);
+    std::iter::once(from)
+        .chain(later)
+        .map(|first| (first, reader.proven(first, backup.read_from(first))))
+        .find(|(_, items)| !items.is_empty())
 }
 
 /// Recomputes the hash files of a stopped server from its audit items. Writes them only if the
@@ -62,7 +79,7 @@ impl Fetcher {
         let is_replaced = |hash: &Hash| source.replaces || *hash == MISSING_HASH;
         let others = match source.peer {
             _ if !hashes.iter().any(is_replaced) => Vec::new(),
-            None => blocking(reader, move |it| hash_items(it, from..from + count)).await,
+            None => blocking(reader, move |it| local_hashes(it, from..from + count)).await,
             Some(peer) => {
                 let (_, pieces) = self
                     .ask(peer, RecordPart::Hashes, from)
@@ -120,7 +137,7 @@ impl Fetcher {
         Ok(false)
     }
 
-    /// Proven items from a number on, or else the nearest later ones that a peer has.
+    /// Proven items from a number on, or else the nearest later ones that a peer or the backup has.
     async fn fetch(&mut self, reader: &RecordReader, from: u64) -> Option<Pieces> {
         let mut later = Vec::new();
         for peer in self.others() {
@@ -135,6 +152,7 @@ impl Fetcher {
                 _ => {}
             }
         }
+        later.extend(blocking(reader, move |it| backup_items(it, from)).await);
         later.into_iter().min()
     }
 

@@ -141,34 +141,41 @@ pub(super) fn extent(from: u64, size: u64) -> String {
     }
 }
 
-/// Refuses to replace the export of a log that this one does not continue: it may be the only copy.
-async fn check_replaceable(client: &Client, path: &Path) -> anyhow::Result<()> {
-    let read = || {
-        let first = input::read_lines(path).ok()?.next()?.ok()?;
-        let head: Head = serde_json::from_str(&first).ok()?;
-        parse_checkpoint(&head.checkpoint).ok()
-    };
-    let Some(old) = path.is_file().then(read).flatten() else {
+/// The first line of the export or proof that a file holds.
+fn saved_head(path: &Path) -> Option<Head> {
+    let mut lines = path.is_file().then(|| input::read_lines(path))?.ok()?;
+    serde_json::from_str(&lines.next()?.ok()?).ok()
+}
+
+fn irreplaceable(path: &Path, has: &str) -> anyhow::Error {
+    let message = format!("`{}` has {has}, and may be the only copy", path.display());
+    let hint = "name another file, or move that one away";
+    Failure::new(Code::Conflict, message).with_hint(hint).into()
+}
+
+/// Refuses to replace an export that has items which one from the item `from` on would lack.
+async fn check_replaceable(client: &Client, path: &Path, from: u64) -> anyhow::Result<()> {
+    let Some(head) = saved_head(path) else {
         return Ok(());
     };
     let doing = || format!("compare the log with the export `{}`", path.display());
+    let old = parse_checkpoint(&head.checkpoint).with_context(doing)?;
     let (_, is_continued) = continuation(client, Some(&old)).await.with_context(doing)?;
-    if is_continued {
-        return Ok(());
+    if !is_continued {
+        let has = "another audit log, such as the one before a restore";
+        return Err(irreplaceable(path, has));
     }
-    let message = format!(
-        "`{}` has another audit log, such as the one before a restore",
-        path.display()
-    );
-    let hint = "name another file, or move that one away";
-    Err(Failure::new(Code::Conflict, message).with_hint(hint).into())
+    match head.earlier.map_or(0, |it| it.0) < from {
+        true => Err(irreplaceable(path, &format!("items before number {from}"))),
+        false => Ok(()),
+    }
 }
 
 pub(super) async fn export(context: &Context, path: &Path, from: u64) -> anyhow::Result<u8> {
     let client = context.client()?;
-    check_replaceable(&client, path).await?;
     let (note, mut tree) = begin_at(&client, from).await?;
     let (checkpoint, from) = (parse_checkpoint(&note)?, tree.size());
+    check_replaceable(&client, path, from).await?;
     let mut export = Export::begin(
         path,
         &Head::new(&note, &tree, &fetch_history(&client).await?),
@@ -203,6 +210,9 @@ pub(crate) fn export_rescued(log: &RescuedLog, path: &Path) -> anyhow::Result<St
 }
 
 pub(super) async fn prove(context: &Context, number: u64, path: &Path) -> anyhow::Result<u8> {
+    if saved_head(path).is_some_and(|it| it.proof.is_none()) {
+        return Err(irreplaceable(path, "an export"));
+    }
     let client = context.client()?;
     let proof = client.prove_record(ProvenRecord::Item(number)).await?;
     let page = client.read_record(number, 1, None).await?;

@@ -68,6 +68,11 @@ pub(super) async fn covered_from(
     if at.0 > super::now().0 + CLOCK_SKEW_MS {
         return Err(unknown("that time is in the future"));
     }
+    if at > super::now() {
+        output::note(
+            "note: that time is in the future by this host's clock, so the answer may change",
+        );
+    }
     match coverage(client, range, at).await? {
         Coverage::None => Err(unknown("it was off")),
         Coverage::Changes(from) => Ok((from, false)),

@@ -7,13 +7,15 @@ use std::time::Duration;
 use quorate_client::Client;
 use quorate_client::api::ProvenRecord;
 use quorate_record::{Checkpoint, continues};
+use serde_json::json;
 
 use super::keys::{Trust, fetch_history, parse_checkpoint};
 use super::query::summary;
 use crate::commands::snapshot::Aside;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
-use crate::{input, output};
+use crate::input;
+use crate::output::{self, Format};
 
 /// How long the other servers may take to vouch for a new key.
 const ENDORSEMENT_TIME: Duration = Duration::from_secs(3);
@@ -92,10 +94,15 @@ pub(super) async fn follow(
         }
         if let Some(seen) = witness.seen.as_ref().filter(|_| checked > 0) {
             let all = context.endpoints().len();
-            output::line(format!(
-                "{} items, and nothing before them was changed; checked {checked} of {all} servers",
-                seen.size
-            ))?;
+            match context.format() {
+                Format::Json => output::json_line(
+                    &json!({ "items": seen.size, "checked": checked, "servers": all }),
+                )?,
+                Format::Table => output::line(format!(
+                    "{} items, and nothing before them was changed; checked {checked} of {all} servers",
+                    seen.size
+                ))?,
+            }
         }
         match every {
             Some(every) => tokio::time::sleep(every).await,
