@@ -183,6 +183,12 @@ impl History {
         lock(&self.events).note_connected(session);
     }
 
+    /// A session's stream ended while the session lived, as when its process crashes.
+    pub(crate) fn note_closed(&self, session: SessionId) {
+        let closed = (session, clock::wall().0);
+        push_bounded(&mut lock(&self.events).closed, closed, EVENTS_MAX);
+    }
+
     /// The trace of the failover that a node's report continues.
     pub(crate) fn trace_of(&self, command: &Command) -> Option<TraceId> {
         let Command::Report { reports, .. } = command else {

@@ -6,9 +6,11 @@
 //! protocol repeats what was dropped.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, RwLock};
 use std::time::Instant;
 
+use quorate_consensus::Message;
 use quorate_replica::{Lane, PeerMessage};
 use quorate_types::ReplicaId;
 
@@ -56,6 +58,8 @@ pub(crate) struct Peers {
     /// Servers tell each other how full it is.
     pub(crate) memory: Arc<Memory>,
     pub(crate) own_trouble: trouble::Trouble,
+    /// Set when this server hands its leadership over, so that this counts as no lost election.
+    pub(crate) has_handed_over: AtomicBool,
 }
 
 /// The queues to one peer.
@@ -73,6 +77,7 @@ impl Peers {
             links: RwLock::default(),
             memory,
             own_trouble: trouble::Trouble::default(),
+            has_handed_over: AtomicBool::new(false),
         }
     }
 
@@ -118,6 +123,9 @@ impl Peers {
     /// Queues a message without waiting. A full lane drops its oldest message; a lane without a
     /// connection drops the new one.
     pub(crate) fn send(&self, to: ReplicaId, message: PeerMessage) {
+        if matches!(message, PeerMessage::Consensus(Message::TimeoutNow { .. })) {
+            self.has_handed_over.store(true, Ordering::Relaxed);
+        }
         // A peer without queues (a removed one, say) cannot be reached.
         let links = self.links.read().expect("no holder of this lock panics");
         if let Some(lanes) = links.get(&to) {

@@ -399,7 +399,7 @@ impl<'a> NodeStream<'a> {
         }
     }
 
-    /// Tells the history if the node was silent with its connection open.
+    /// Tells the history whether the node was silent with its connection open, or closed it.
     fn note_end(&self) {
         let (id, history) = (self.cursor.session().id, &self.api.history);
         let silence = self
@@ -407,7 +407,7 @@ impl<'a> NodeStream<'a> {
             .map(|it| it.elapsed())
             .filter(|it| *it > SILENCE_MIN);
         match (self.api.publisher.version().state.session(id), silence) {
-            (Some(_), None) => return,
+            (Some(_), None) => return history.note_closed(id),
             (Some(session), Some(silence)) => {
                 history.note_keep_alive(id, session.ttl_ms, silence, || session.node.clone());
             }

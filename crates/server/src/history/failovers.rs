@@ -246,6 +246,8 @@ impl Tracker {
             // After an older silence, the session went on through another server.
             was_connected: (events.connected.iter())
                 .any(|(id, at_ms)| *id == session && at_ms + ttl_ms >= at.unix_ms()),
+            was_closed: (events.closed.iter())
+                .any(|(id, at_ms)| *id == session && at_ms + 2 * ttl_ms >= at.unix_ms()),
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             was_unhealthy: false,
             has_agent: at.state.knows_agent(&node),
@@ -271,6 +273,7 @@ impl Tracker {
                 ttl_ms: *ttl_ms,
                 groups: 1,
                 was_connected: false,
+                was_closed: false,
                 back_after_ms: None,
                 was_unhealthy: true,
                 has_agent: true,

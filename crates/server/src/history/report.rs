@@ -69,6 +69,9 @@ pub struct Events {
     /// Sessions that were silent on an open stream before their expiry was noted, and when.
     #[serde(skip)]
     pub(super) connected: VecDeque<(SessionId, u64)>,
+    /// Sessions whose streams ended while they lived, and when.
+    #[serde(skip)]
+    pub(super) closed: VecDeque<(SessionId, u64)>,
 }
 
 /// One hour.
@@ -131,6 +134,9 @@ pub struct Expiry {
     pub groups: u64,
     /// Whether its stream to this server was still open: it was paused or cut off, not killed.
     pub was_connected: bool,
+    /// Whether its stream to this server had just ended, as after a crash.
+    #[serde(default)]
+    pub was_closed: bool,
     /// How much later the node had a new session.
     pub back_after_ms: Option<u64>,
     /// Whether it gave up by itself. Then `was_connected` says that its database hung.

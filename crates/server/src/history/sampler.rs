@@ -1,11 +1,13 @@
 //! Notes this server's own growth, and the pauses and cuts that cost it the leadership.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_consensus::Role;
 use quorate_replica::Status;
 use quorate_types::Time;
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep};
 
 use super::{EVENTS_MAX, LostElection, Sample, lock, push_bounded};
@@ -35,6 +37,7 @@ pub(super) fn sample(api: &ApiState) -> Sample {
 }
 
 pub(super) async fn sample_forever(api: Arc<ApiState>) {
+    let mut saving: Option<JoinHandle<()>> = None;
     for second in 1_u64.. {
         sleep(Duration::from_secs(1)).await;
         lock(&api.history.events).this_hour().observed_s += 1;
@@ -64,8 +67,11 @@ pub(super) async fn sample_forever(api: Arc<ApiState>) {
                 super::report::sync_buckets(&api.metrics.render()),
             );
             push_bounded(&mut lock(&api.history.syncs), syncs, SYNC_MINUTES + 1);
-            let history = Arc::clone(&api.history);
-            drop(tokio::task::spawn_blocking(move || history.save()).await);
+            // Not awaited, since this loop tells the others of a stalled disk.
+            if saving.as_ref().is_none_or(JoinHandle::is_finished) {
+                let history = Arc::clone(&api.history);
+                saving = Some(spawn_blocking(move || history.save()));
+            }
         }
     }
 }
@@ -128,12 +134,14 @@ pub(super) async fn follow_leadership(api: Arc<ApiState>) {
     let tick = TICK_MAX.min(api.timing.detection_min / 2);
     while role.wait_for(|it| it.role == Role::Leader).await.is_ok() {
         let stall = lead(&api, tick).await;
+        if api.peers.has_handed_over.swap(false, Ordering::Relaxed) {
+            continue;
+        }
         drop(role.wait_for(|it| it.leader.is_some()).await);
         let is_replaced = role.borrow().leader != Some(api.own);
         let silent = match stall.cut_off_at {
             _ if is_replaced && stall.pause >= tick => stall.pause + tick,
             Some(since) => clock::now().since(since),
-            // It has handed over.
             None => continue,
         };
         let lost = LostElection {

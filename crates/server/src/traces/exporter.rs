@@ -49,7 +49,7 @@ fn check_variables() -> Result<(), String> {
     let samplers = ["always_on", "always_off", "traceidratio"];
     if let Ok(name) = std::env::var("OTEL_TRACES_SAMPLER")
         && !name.is_empty()
-        && !samplers.contains(&name.trim_start_matches("parentbased_"))
+        && !samplers.contains(&name.strip_prefix("parentbased_").unwrap_or(&name))
     {
         return Err(format!(
             "OTEL_TRACES_SAMPLER is {name:?}, not one of {samplers:?} with or without `parentbased_`"

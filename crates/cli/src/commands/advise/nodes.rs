@@ -36,12 +36,18 @@ fn pause_ms(expiry: &Expiry) -> Option<u64> {
     Some(expiry.ttl_ms + away)
 }
 
+/// Only the node's own server can tell a pause from a crash, and its history may be gone.
+fn is_explained(expiry: &Expiry) -> bool {
+    expiry.was_connected || expiry.was_closed || expiry.was_unhealthy
+}
+
 /// Each expiry once, the oldest first. Only one server had its stream.
 fn merged(reports: &[Report]) -> Vec<Expiry> {
     let mut all = BTreeMap::new();
     for seen in reports.iter().flat_map(|it| &it.events.expiries) {
         let expiry = all.entry(seen.session).or_insert_with(|| seen.clone());
         expiry.was_connected |= seen.was_connected;
+        expiry.was_closed |= seen.was_closed;
         expiry.back_after_ms = expiry
             .back_after_ms
             .into_iter()
@@ -187,7 +193,7 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
         && better * 3 <= ttl_ms
         && expiries
             .iter()
-            .all(|it| !it.was_connected);
+            .all(|it| is_explained(it) && !it.was_connected);
     (is_needless && costly >= EVENTS_MIN).then(|| Advice {
         code: "ttl_too_long",
         problem: format!("the TTL of {} is needlessly long for {}", time(ttl_ms), names(expiries)),
@@ -201,7 +207,8 @@ fn too_long(ttl_ms: u64, expiries: &[&Expiry], reports: &[Report]) -> Option<Adv
 fn flapping(expiries: &[&Expiry], now_ms: u64) -> Option<Advice> {
     let recent: Vec<_> = expiries
         .iter()
-        .filter(|it| it.at_ms + FLAP_WINDOW_MS > now_ms && pause_ms(it).is_none())
+        .filter(|it| it.at_ms + FLAP_WINDOW_MS > now_ms)
+        .filter(|it| is_explained(it) && pause_ms(it).is_none())
         .collect();
     let (node, groups) = (
         &recent.first()?.node,
@@ -278,4 +285,37 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
         advice.extend(flaps.next().map(|it| one_for_all(it, flaps.count())));
     }
     advice
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_expiry_that_no_server_can_explain_is_no_crash() {
+        let advised = |was_closed: bool| {
+            let expiries = Vec::from_iter((1..=4).map(|n| Expiry {
+                at_ms: n * 60_000,
+                session: SessionId(n),
+                node: NodeName::new("n1").unwrap(),
+                ttl_ms: 15_000,
+                groups: 1,
+                was_connected: false,
+                was_closed,
+                back_after_ms: Some(2_000),
+                was_unhealthy: false,
+                has_agent: false,
+            }));
+            let hour = json!({ "keep_alives": { "15000": { "count": 99, "gap_ms_max": 4_000 } } });
+            let report = serde_json::from_value(json!({ "events": { "hours": [hour] } })).unwrap();
+            let expiries = Vec::from_iter(&expiries);
+            [
+                too_long(15_000, &expiries, &[report]).is_some(),
+                flapping(&expiries, 300_000).is_some(),
+            ]
+        };
+        assert_eq!([advised(true), advised(false)], [[true; 2], [false; 2]]);
+    }
 }
