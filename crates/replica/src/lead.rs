@@ -17,6 +17,7 @@ use crate::lease::{Leases, Logged};
 use crate::output::Output;
 use crate::pending::{Confirming, Origin, Queued};
 use crate::planning::Planning;
+use crate::refused_ends::{self, RefusedEnds};
 use crate::renewal::Renewal;
 use crate::replica::Replica;
 use crate::revocation::Revoked;
@@ -99,6 +100,7 @@ pub(crate) struct Serving {
     advance: Option<LogIndex>,
     /// Commands that end sessions, appended but not yet applied.
     ending: BTreeMap<LogIndex, Vec<SessionKey>>,
+    refused_ends: RefusedEnds,
     /// Removals of silence marks, appended but not yet applied.
     unmarking: BTreeMap<LogIndex, Vec<SessionKey>>,
     /// The last entry that marks silent sessions. Marks are renewed only once it is applied, so that
@@ -247,6 +249,7 @@ impl Replica {
             stamp: (self.state.cluster_time(), now),
             advance: None,
             ending: BTreeMap::new(),
+            refused_ends: RefusedEnds::default(),
             unmarking: BTreeMap::new(),
             marking: LogIndex::ZERO,
             renewal,
@@ -279,11 +282,22 @@ impl Replica {
         } in std::mem::take(&mut self.pending.queued)
         {
             match request {
-                Request::Propose(proposal) => proposals.push((origin, *proposal)),
+                Request::Propose(proposal) => match self.check_end(now, &proposal) {
+                    Ok(()) => proposals.push((origin, *proposal)),
+                    Err(refusal) => self.pending.answer(origin, Response::Refused(refusal), out),
+                },
                 Request::KeepAlive { session, seq } => {
                     let serving = self
                         .serving_mut()
                         .expect("calls are served by a serving leader");
+                    if serving.leases.is_ending(session) {
+                        confirming.push(Confirming::Unheard {
+                            origin,
+                            session,
+                            seq,
+                        });
+                        continue;
+                    }
                     let mut after = LogIndex::ZERO;
                     if serving.leases.is_answerable(session) {
                         match serving.leases.heard(session, now) {
@@ -445,6 +459,17 @@ impl Replica {
                         .or_default()
                         .push(waiting);
                 }
+                Confirming::Unheard {
+                    origin,
+                    session,
+                    seq,
+                } => {
+                    let response = match self.keep_alive_response(session, seq) {
+                        Response::KeptAlive { .. } => Response::Refused(Refusal::SessionEnding),
+                        other => other,
+                    };
+                    self.pending.answer(origin, response, out);
+                }
                 Confirming::SessionAge { origin, session } => {
                     let response = self.session_age_response(session, now);
                     self.pending.answer(origin, response, out);
@@ -572,6 +597,32 @@ impl Replica {
                 .into_iter()
                 .collect(),
             _ => Vec::new(),
+        }
+    }
+
+    /// Refuses the end of a session if its user has just tried too often in vain.
+    fn check_end(&mut self, now: Time, proposal: &Proposal) -> Result<(), Refusal> {
+        for session in self.ends_appended_by(&proposal.command) {
+            let attempt = refused_ends::attempt(session, &proposal.principal, &proposal.command);
+            let serving = self.serving_mut().expect("only a serving leader appends");
+            if let Some(left) = serving.refused_ends.pause_left(&attempt, now) {
+                let retry_after_ms = left.as_millis() as u64 + 1;
+                return Err(Refusal::Overloaded { retry_after_ms });
+            }
+        }
+        Ok(())
+    }
+
+    /// Call it after a command was applied: a session that it would end and that lives was spared.
+    pub(crate) fn note_refused_end(&mut self, now: Time, envelope: &Envelope) {
+        for session in self.ends_appended_by(&envelope.command) {
+            if let Some(serving) = self.serving_mut()
+                && (serving.leases.is_answerable(session) || serving.leases.is_ending(session))
+            {
+                let attempt =
+                    refused_ends::attempt(session, &envelope.principal, &envelope.command);
+                serving.refused_ends.note(attempt, now);
+            }
         }
     }
 

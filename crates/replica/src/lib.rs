@@ -25,6 +25,7 @@ mod peer;
 mod pending;
 mod planning;
 mod record;
+mod refused_ends;
 mod relay;
 mod renewal;
 mod replica;

@@ -53,6 +53,13 @@ pub(crate) enum Confirming {
         /// Answer only after this entry is committed, which removes the session's silence mark.
         after: LogIndex,
     },
+    /// A keep-alive that came while an end of its session was appended. It moved no deadline, so it
+    /// must give no belief, even if that end is refused.
+    Unheard {
+        origin: Origin,
+        session: SessionKey,
+        seq: u64,
+    },
     Read {
         origin: Origin,
         index: LogIndex,
@@ -67,6 +74,7 @@ impl Confirming {
     pub(crate) fn origin(&self) -> Origin {
         match self {
             Self::KeepAlive { origin, .. }
+            | Self::Unheard { origin, .. }
             | Self::Read { origin, .. }
             | Self::SessionAge { origin, .. } => *origin,
         }

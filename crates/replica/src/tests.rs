@@ -604,6 +604,45 @@ fn a_session_whose_close_is_appended_is_not_kept_alive() {
     );
 }
 
+/// A close that has no effect, since its request id is used up.
+fn vain_close(cluster: &mut Cluster, session: SessionKey) -> Request {
+    let leader = cluster.leader();
+    let groups = Vec::new();
+    cluster.ask(leader, proposal(9, Command::Withdraw { session, groups }));
+    proposal(9, Command::CloseSession { session })
+}
+
+#[test]
+fn a_keep_alive_during_a_refused_end_gives_no_belief() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let (session, leader) = (cluster.open("n1"), cluster.leader());
+    let close = vain_close(&mut cluster, session);
+    cluster.call(leader, close);
+    let keep_alive = cluster.call(leader, Request::KeepAlive { session, seq: 1 });
+    cluster.deliver();
+    let refused = Response::Refused(Refusal::SessionEnding);
+    assert_eq!(cluster.answers[&keep_alive], refused);
+    let next = cluster.ask(leader, Request::KeepAlive { session, seq: 2 });
+    assert!(matches!(next, Response::KeptAlive { .. }), "{next:?}");
+}
+
+#[test]
+fn refused_ends_in_a_row_do_not_starve_a_session() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let (session, leader) = (cluster.open("n1"), cluster.leader());
+    let close = vain_close(&mut cluster, session);
+    let mut kept = 0;
+    for seq in 1..=100 {
+        cluster.call(leader, close.clone());
+        let answer = cluster.ask(leader, Request::KeepAlive { session, seq });
+        kept += u32::from(matches!(answer, Response::KeptAlive { .. }));
+        cluster.run(ms(50));
+    }
+    assert!(kept >= 85, "{kept}");
+}
+
 #[test]
 fn an_answer_to_an_earlier_process_of_a_server_is_ignored() {
     let mut cluster = Cluster::of(3);
