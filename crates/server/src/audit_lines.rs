@@ -109,95 +109,109 @@ fn allowed(approvals: &Approvals) -> String {
     }
 }
 
-/// The changes of an item.
-pub fn lines(number: u64, item: &Item) -> Result<Vec<Line>, ItemError> {
-    lines_with(number, item, Text::render)
+/// What one line is made of.
+enum Part<'a> {
+    Change(&'a Change),
+    Move(Move),
 }
 
-fn lines_with(number: u64, item: &Item, show: fn(&Text) -> String) -> Result<Vec<Line>, ItemError> {
-    let line_of = |facts: Facts, what: String| Line {
+/// The changes of an item. Each line is made when it is taken: those of a mass failover would need
+/// 100 MB at once.
+pub fn lines(
+    number: u64,
+    item: &Item,
+) -> Result<impl DoubleEndedIterator<Item = Line> + ExactSizeIterator, ItemError> {
+    let parts = parts(item)?.into_iter();
+    Ok(parts.map(move |part| line(number, item, &part, Text::render)))
+}
+
+fn parts(item: &Item) -> Result<Vec<Part<'_>>, ItemError> {
+    let mut parts = Vec::new();
+    for change in &item.changes {
+        if let Change::Tenures(moves) = change {
+            let moves = moves.unpack(item.revision).ok_or(ItemError::Damaged)?;
+            parts.extend(moves.into_iter().map(Part::Move));
+        } else {
+            parts.push(Part::Change(change));
+        }
+    }
+    Ok(parts)
+}
+
+fn line(number: u64, item: &Item, part: &Part<'_>, show: fn(&Text) -> String) -> Line {
+    let (facts, (what, on)) = match part {
+        Part::Change(change) => (Facts::of(item, change), describe(item, change, show)),
+        Part::Move(found) => {
+            let group = Subject::Group(found.group.clone());
+            let node = found.node.clone().map(Subject::Node);
+            let on = [group].into_iter().chain(node).collect();
+            (Facts::of_move(found), (moved(found), on))
+        }
+    };
+    Line {
         facts,
         number,
         at_ms: item.at.0,
         by: item.by.to_string(),
         what,
-        on: Vec::new(),
+        on,
         is_abridged: false,
         trace: (item.trace.0 != 0).then(|| item.trace.to_string()),
-    };
-    let mut lines = Vec::new();
-    for change in &item.changes {
-        let line = |what: String| line_of(Facts::of(item, change), what);
-        match change {
-            Change::Ordered {
-                what,
-                on,
-                approvals,
-            } => lines.push(Line {
-                on: on.clone(),
-                ..line(match approvals {
-                    Some(approvals) => format!("{}: {}", show(what), allowed(approvals)),
-                    None => show(what),
-                })
-            }),
-            Change::Elected { leader, votes } => {
-                let voters = names(votes.iter().map(|(voter, _)| voter));
-                let term = item.term;
-                lines.push(Line {
-                    on: vec![Subject::Servers],
-                    ..line(format!(
-                        "server {leader} leads the servers in term {term}, by the votes of {voters}"
-                    ))
-                });
-            }
-            Change::Keys(keys) => {
-                let members = names(keys.iter().map(|(member, _)| member));
-                lines.push(Line {
-                    on: vec![Subject::Servers],
-                    ..line(format!("the keys of servers {members} are known"))
-                });
-            }
-            Change::Members(members) => lines.push(Line {
-                on: vec![Subject::Servers],
-                ..line(format!("the servers are {}", show(members)))
-            }),
-            Change::Step { node, what, .. } => lines.push(Line {
-                on: node.iter().cloned().map(Subject::Node).collect(),
-                ..line(show(what))
-            }),
-            Change::SessionEnded { node, cause } => lines.push(Line {
-                on: vec![Subject::Node(node.clone())],
-                ..line(format!("the session of {node} ended: {}", why(*cause)))
-            }),
-            Change::Key { key, is_deleted } => {
-                let how = if *is_deleted { "deleted" } else { "put" };
-                let shown = String::from_utf8_lossy(key);
-                lines.push(Line {
-                    on: vec![Subject::Key(key.clone())],
-                    ..line(format!("key {shown:?} was {how}"))
-                });
-            }
-            Change::Tenures(moves) => {
-                let moves = moves.unpack(item.revision).ok_or(ItemError::Damaged)?;
-                lines.extend(moves.iter().map(|found| {
-                    let group = Subject::Group(found.group.clone());
-                    let node = found.node.clone().map(Subject::Node);
-                    Line {
-                        on: [group].into_iter().chain(node).collect(),
-                        ..line_of(Facts::of_move(found), moved(found))
-                    }
-                }));
-            }
-        }
     }
-    Ok(lines)
+}
+
+/// A change in words, and what it concerns.
+fn describe(item: &Item, change: &Change, show: fn(&Text) -> String) -> (String, Vec<Subject>) {
+    let of_servers = |what: String| (what, vec![Subject::Servers]);
+    match change {
+        Change::Ordered {
+            what,
+            on,
+            approvals,
+        } => match approvals {
+            Some(approvals) => (
+                format!("{}: {}", show(what), allowed(approvals)),
+                on.clone(),
+            ),
+            None => (show(what), on.clone()),
+        },
+        Change::Elected { leader, votes } => {
+            let voters = names(votes.iter().map(|(voter, _)| voter));
+            let term = item.term;
+            of_servers(format!(
+                "server {leader} leads the servers in term {term}, by the votes of {voters}"
+            ))
+        }
+        Change::Keys(keys) => {
+            let members = names(keys.iter().map(|(member, _)| member));
+            of_servers(format!("the keys of servers {members} are known"))
+        }
+        Change::Members(members) => of_servers(format!("the servers are {}", show(members))),
+        Change::Step { node, what, .. } => (
+            show(what),
+            node.iter().cloned().map(Subject::Node).collect(),
+        ),
+        Change::SessionEnded { node, cause } => (
+            format!("the session of {node} ended: {}", why(*cause)),
+            vec![Subject::Node(node.clone())],
+        ),
+        Change::Key { key, is_deleted } => {
+            let how = if *is_deleted { "deleted" } else { "put" };
+            let shown = String::from_utf8_lossy(key);
+            (
+                format!("key {shown:?} was {how}"),
+                vec![Subject::Key(key.clone())],
+            )
+        }
+        Change::Tenures(_) => unreachable!("`parts` unpacks them"),
+    }
 }
 
 /// The changes of an item for an exported file. Verifiers of every release compare these with the
 /// item, so messages keep their stored form.
 pub fn texts(number: u64, item: &Item) -> Result<Vec<String>, ItemError> {
-    let lines = lines_with(number, item, |text| text.as_stored().to_owned())?;
-    Ok(lines.iter().map(Line::text).collect())
+    let text = |part: &Part<'_>| line(number, item, part, |it| it.as_stored().to_owned()).text();
+    Ok(parts(item)?.iter().map(text).collect())
 }
 
 impl Line {

@@ -71,8 +71,9 @@ fn check_variables() -> Result<(), String> {
         "OTEL_BSP_MAX_QUEUE_SIZE",
         "OTEL_BSP_MAX_EXPORT_BATCH_SIZE",
     ] {
-        if variable(name).is_some_and(|it| !matches!(it.parse(), Ok(1..=1_000_000_u32))) {
-            return Err(format!("{name} must be 1 to 1000000"));
+        // The queue is allocated at once, with 350 bytes for each span.
+        if variable(name).is_some_and(|it| !matches!(it.parse(), Ok(1..=65_536_u32))) {
+            return Err(format!("{name} must be 1 to 65536"));
         }
     }
     Ok(())

@@ -61,7 +61,8 @@ pub(super) async fn read_lines(
     mut each: impl FnMut(Line) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     read_range(client, range, about, |number, item| {
-        let lines = quorate_server::audit_lines::lines(number, &Item::decode(item)?)?.into_iter();
+        let item = Item::decode(item)?;
+        let lines = quorate_server::audit_lines::lines(number, &item)?;
         lines
             .filter(|line| about.is_none_or(|it| line.is_about(it)))
             .try_for_each(&mut each)

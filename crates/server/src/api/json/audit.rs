@@ -69,13 +69,10 @@ impl Ask {
             items.truncate((end - from) as usize);
             let items = reader.proven(from, items);
             for number in (from..end).rev() {
-                let read = items
-                    .get((number - from) as usize)
-                    .and_then(|it| lines(number, &Item::decode(it).ok()?).ok());
-                let read = read
-                    .ok_or_else(|| self.api.damaged(&format!("item {number} cannot be proven")))?;
-                let mut wanted = read
-                    .into_iter()
+                let item = items.get((number - from) as usize);
+                let item = item.and_then(|it| Item::decode(it).ok());
+                let mut wanted = (item.as_ref().and_then(|it| lines(number, it).ok()))
+                    .ok_or_else(|| self.api.damaged(&format!("item {number} cannot be proven")))?
                     .enumerate()
                     .rev()
                     .filter(|(at, it)| (number, *at) < before && self.is_wanted(it, &subjects));
