@@ -73,7 +73,7 @@ function periodsOf(leaders, now) {
     if (leader.ended_ms !== null) {
       // The state does not keep the moment of a revocation.
       const wait = leader.was_waited_out
-        ? "; the wait for it to stop, of up to a TTL, is drawn as its tenure, but was a gap too"
+        ? "; nobody led during the wait for it to stop either, which the gap may lack"
         : "";
       const cause = `${leader.node}: ${CAUSES[leader.cause ?? ""] ?? leader.cause}${wait}`;
       periods.push({ from: leader.ended_ms, to: leaders[at + 1]?.began_ms ?? now, cause });

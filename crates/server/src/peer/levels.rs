@@ -40,7 +40,7 @@ impl Levels {
         });
         if is_news {
             tracing::info!(
-                level = level.0,
+                feature_level = level.0,
                 "the cluster's feature level was raised: servers of older releases are refused from now on"
             );
         }
