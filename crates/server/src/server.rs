@@ -497,7 +497,7 @@ fn start(
         record: record_exchange,
         peering: peering.clone(),
     }));
-    runtime.spawn(keeper.run_forever(Arc::clone(&api.metrics)));
+    runtime.spawn(keeper.run_forever(Arc::clone(&api)));
     runtime.spawn(notes::propose_forever(Arc::clone(&api)));
     peering.spawn(membership::follow_forever(Roster {
         own,

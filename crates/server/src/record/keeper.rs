@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::blocking;
 use super::exchange::{Exchange, Fetcher};
 use super::retention::{delete_expired, expired_at_level2};
+use crate::api::ApiState;
 use crate::clock;
-use crate::metrics::Metrics;
 use crate::threads::record::Recorder;
 
 /// How often files that have changed are checked.
@@ -74,19 +74,19 @@ impl Keeper {
     }
 
     /// Runs until the task is dropped.
-    pub(crate) async fn run_forever(mut self, metrics: Arc<Metrics>) {
+    pub(crate) async fn run_forever(mut self, api: Arc<ApiState>) {
         let mut view = self.exchange.view.clone();
         let mut scrubbed = Instant::now();
         while view.readable.wait_for(|items| *items > 0).await.is_ok() {
             let since = Instant::now();
-            let round = self.round().await;
+            let round = self.round(api.contact.has_caught_up()).await;
             let has_tried_all = round.is_ok() && self.fetcher.silent.is_empty();
             let is_whole = round.unwrap_or_else(|error| {
                 tracing::error!(%error, "cannot write the audit log's folder `record`");
                 false
             });
             view.whole_at.send_replace(is_whole.then_some(since));
-            metrics.audit_damaged.set(f64::from(!is_whole));
+            api.metrics.audit_damaged.set(f64::from(!is_whole));
             if view.is_damaged.send_replace(!is_whole) && is_whole {
                 tracing::info!("the audit log is whole again");
             }
@@ -116,8 +116,9 @@ impl Keeper {
         }
     }
 
-    /// Returns whether the log is whole afterwards.
-    async fn round(&mut self) -> Result<bool, StorageError> {
+    /// Returns whether the log is whole afterwards. Until the server has caught up, its state may
+    /// have a retention that was lengthened since, so nothing is deleted.
+    async fn round(&mut self, has_caught_up: bool) -> Result<bool, StorageError> {
         let (now, version) = (clock::wall(), self.exchange.publisher.version());
         let young = WallTime(
             version
@@ -161,7 +162,9 @@ impl Keeper {
             }
         }
         self.fetch_back(&reader, expired, young).await?;
-        blocking(&reader, move |it| delete_expired(it, until, young)).await?;
+        if has_caught_up {
+            blocking(&reader, move |it| delete_expired(it, until, young)).await?;
+        }
         Ok(self.find_damage(&reader, expired).await?.is_empty())
     }
 
