@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use quorate_client::{Time, boot_time};
+use quorate_client::{NodeHealth, Time, boot_time};
 use quorate_failover::{Log, Observation, Order, Outage, Role};
 
 use super::config::RedisConfig;
@@ -433,7 +433,11 @@ impl Redis {
     pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Observation, Outage> {
         self.refusing = None;
         in_time(self.try_order(order)).await.map_err(|error| {
-            let why = format!("Redis at {}: {error}", self.config.address);
+            // The servers' history tells a hang from a crash by these words.
+            let why = match error.kind() {
+                io::ErrorKind::TimedOut => NodeHealth::DATABASE_SILENT.into(),
+                _ => format!("Redis at {}: {error}", self.config.address),
+            };
             // A refusal proves nothing: a proxy or a firewall can refuse for a server that lives.
             match (self.pid.and_then(is_running), self.refusing.take()) {
                 (Some(false), _) => Outage::Stopped(why),
