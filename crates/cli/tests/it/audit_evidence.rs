@@ -262,3 +262,16 @@ fn a_key_that_changed_while_it_was_not_recorded_has_a_gap() {
     assert!(run("audit key c/1").err.contains("unrecorded just after"));
     run("audit key c/1 --at 0s").fails(3, "does not cover");
 }
+
+#[test]
+fn a_recorded_key_of_a_group_names_no_user_for_its_election() {
+    let cluster = Cluster::start();
+    recorded(&cluster);
+    let run = |words: &str| cluster.run(&Vec::from_iter(words.split(' '))).ok();
+    run("audit record-keys /");
+    run("contend g --create --name n1 --once -- true");
+    let all = run("audit all");
+    assert!(all.contains("key \"/quorate/groups/"), "{all}");
+    let led = all.lines().find(|it| it.contains("n1 leads g")).unwrap();
+    assert!(!led.contains("(by "), "{all}");
+}

@@ -132,29 +132,3 @@ fn an_election_at_a_deadline_is_not_by_the_user_of_the_next_order() {
     assert_eq!(order.by.as_str(), "otto");
     assert!(matches!(order.changes[..], [Change::Ordered { .. }]));
 }
-
-#[test]
-fn a_recorded_key_of_a_group_names_no_user_for_its_election() {
-    let mut world = recorded();
-    world.raise(3);
-    let (prefix, is_on) = ("/".into(), true);
-    let change = AccessChange::RecordKeys { prefix, is_on };
-    world.request_as(9, Command::Access { change }).unwrap();
-    world.create("a", plain());
-    let session = world.open("n1");
-    world.contend(session, "a");
-    let tenure = world.group("a").tenure_key().unwrap();
-    let reports = vec![(
-        tenure,
-        quorate_types::Report::Ready {
-            position: Default::default(),
-        },
-    )];
-    world
-        .by("db", Command::Report { session, reports })
-        .unwrap();
-    let items = items(&world);
-    let mut changes = items.iter().flat_map(|it| &it.changes);
-    assert!(changes.any(|it| matches!(it, Change::Key { .. })));
-    assert!(items.iter().all(|it| it.by.as_str() == "quorate"));
-}
