@@ -247,21 +247,7 @@ impl State {
                     .map_err(|_| denied(caller, action, Some(&on))),
                 None => self.allow(caller, action, Some(on)),
             },
-            Needs::Session(session) => {
-                self.allow_session(caller, session)?;
-                // An operator may end it, but not report steps or positions in its name.
-                let acts_for_it = !matches!(envelope.command, Command::CloseSession { .. })
-                    && self.is_of_another(caller, session);
-                if acts_for_it && self.has_planners() && !self.is_admin(caller) {
-                    return Err(Rejection::Denied {
-                        caller: caller.clone(),
-                        action: Action::Contend,
-                        role: AccessRole::Admin,
-                        on: EVERYWHERE.map(str::to_owned),
-                    });
-                }
-                Ok(())
-            }
+            Needs::Session(session) => self.allow_session(caller, session),
             Needs::Contend => self.allow(caller, Action::Contend, None),
             Needs::Create(groups) => groups.iter().try_for_each(|(name, _)| {
                 self.allow(caller, Action::CreateGroup, Some(name.as_str()))

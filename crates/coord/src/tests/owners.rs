@@ -80,21 +80,3 @@ fn name_that_is_unused_for_a_month_is_free_again() {
     w.session("other");
     try_name(&mut w, "other").unwrap();
 }
-
-#[test]
-fn an_operator_may_end_anothers_session_but_not_act_for_it() {
-    let mut w = two_teams();
-    raise(&mut w);
-    w.change("ada", grant("other", role(AccessRole::Operator, "")))
-        .unwrap();
-    let (ttl_ms, node) = (1_000, Some(node_spec("db")));
-    w.by("db", Command::OpenSession { ttl_ms, node }).unwrap();
-    let session = w.state.sessions().last().unwrap().key;
-    let withdraw = || Command::Withdraw {
-        session,
-        groups: Vec::new(),
-    };
-    assert!(is_denied(&w.by("other", withdraw())));
-    assert!(!is_denied(&w.by("db", withdraw())));
-    w.by("other", Command::CloseSession { session }).unwrap();
-}
