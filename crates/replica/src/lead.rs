@@ -613,7 +613,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Call it after a command was applied: a session that it would end and that lives was spared.
+    /// Counts a refusal if the command just applied should have ended a session that still lives.
     pub(crate) fn note_refused_end(&mut self, now: Time, envelope: &Envelope) {
         for session in self.ends_appended_by(&envelope.command) {
             if let Some(serving) = self.serving_mut()

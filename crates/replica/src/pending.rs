@@ -53,8 +53,8 @@ pub(crate) enum Confirming {
         /// Answer only after this entry is committed, which removes the session's silence mark.
         after: LogIndex,
     },
-    /// A keep-alive that came while an end of its session was appended. It moved no deadline, so it
-    /// must give no belief, even if that end is refused.
+    /// A keep-alive that arrived while a command to end its session was in the log, not yet applied.
+    /// It did not extend the session, so it must not succeed, even if that command is refused.
     Unheard {
         origin: Origin,
         session: SessionKey,

@@ -1,5 +1,5 @@
 //! Limits how often one user may try in vain to end a session. Rights and approvals are checked in
-//! apply, and until then the session is not kept alive. So a row of refused ends would end it.
+//! apply, and until then the session is not kept alive. So repeated tries would make it expire.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +27,7 @@ pub(crate) fn attempt(session: SessionKey, principal: &Principal, command: &Comm
 
 #[derive(Debug, Default)]
 pub(crate) struct RefusedEnds {
-    /// How many there were, and when they are forgotten.
+    /// For each session and user: the number of refusals in a row, and when that count expires.
     recent: BTreeMap<Attempt, (u32, Time)>,
     sweep_at: Time,
 }

@@ -177,7 +177,7 @@ async fn ask_all(context: &Context, members_too: bool) -> anyhow::Result<Vec<Ask
     .into())
 }
 
-/// The members but for witnesses, each with its own endpoint if it has published one.
+/// The id and, if known, the client endpoint of each member that is not a witness.
 pub(super) async fn members_with_state(
     context: &Context,
 ) -> anyhow::Result<Vec<(ReplicaId, Option<String>)>> {

@@ -155,8 +155,8 @@ fn a_backup_repairs_its_items_and_costs_no_later_ones() {
     }
     create_groups(&cluster, "late", 5);
     let whole = ask(&cluster, 0, &["audit", "all"]).ok();
-    // All at once, or the others would repair the first.
     (0..3).for_each(|it| drop(ask(&cluster, it, &["audit", "verify"]).ok()));
+    // Freeze the servers, so that none repairs its file from a copy that is not yet damaged.
     (0..3).for_each(|it| cluster.server(it).signal(rustix::process::Signal::STOP));
     for server in 0..3 {
         let path = files(&cluster.data_dir(server).join("record")).remove(0);

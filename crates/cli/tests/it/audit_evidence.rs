@@ -17,7 +17,7 @@ fn save_keys(cluster: &Cluster, name: &str) -> String {
     file(cluster, name)
 }
 
-/// The lines of items with their values, but without the fields' names.
+/// Rewrites each line of an export from a JSON object into an array of the same values.
 fn as_arrays(items: &str) -> String {
     let array = |line: &str| {
         let it: Value = line.parse().unwrap();

@@ -146,7 +146,7 @@ impl ApprovalStore {
         Ok(())
     }
 
-    /// Drops what a removed user has asked for or approved: the next one of that name is another.
+    /// Drops a removed user's requests and approvals, so that a new user of that name gets none.
     pub(crate) fn forget_user(&mut self, name: &str) {
         self.waiting.retain(|_, waiting| {
             waiting.approved_by.retain(|it| it.as_str() != name);

@@ -238,7 +238,7 @@ impl ApiState {
                 reply => return Err(unexpected(&reply)),
             };
         if let Some(change) = change {
-            // A retried request gets its first reply again. Repeating the change could undo a later one.
+            // Don't change the members again for a retried approval: that could undo a later change.
             if revision <= before {
                 return Err(ApiError::unknown_outcome(
                     "an earlier attempt has approved the change of the members; see `quorate member list`, and ask again if it was not made",

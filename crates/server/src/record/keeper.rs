@@ -116,8 +116,8 @@ impl Keeper {
         }
     }
 
-    /// Returns whether the log is whole afterwards. Until the server has caught up, its state may
-    /// have a retention that was lengthened since, so nothing is deleted.
+    /// Returns whether the log is whole afterwards. Deletes nothing unless `has_caught_up`: a
+    /// restarted server has its snapshot's retention, which may be shorter than the current one.
     async fn round(&mut self, has_caught_up: bool) -> Result<bool, StorageError> {
         let (now, version) = (clock::wall(), self.exchange.publisher.version());
         let young = WallTime(

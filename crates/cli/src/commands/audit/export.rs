@@ -153,7 +153,7 @@ fn irreplaceable(path: &Path, has: &str) -> anyhow::Error {
     Failure::new(Code::Conflict, message).with_hint(hint).into()
 }
 
-/// Refuses to replace an export that has items which one from the item `from` on would lack.
+/// Refuses to replace an export of another log, or one that has items before number `from`.
 async fn check_replaceable(client: &Client, path: &Path, from: u64) -> anyhow::Result<()> {
     let Some(head) = saved_head(path) else {
         return Ok(());
