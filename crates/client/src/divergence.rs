@@ -79,6 +79,13 @@ pub trait Target {
     /// Waits until W replicas have all verdicts that `apply` has returned, also those from the
     /// ledger. It must fail if a failover may have lost one.
     fn replicated(&mut self) -> impl Future<Output = io::Result<()>>;
+
+    /// For a database that can lose the ledger and keep the data, as by eviction: creates the ledger
+    /// if it is missing, and returns a replicated id that changes whenever it is created anew. An
+    /// interrupted merge goes on only with the same id.
+    fn ledger_id(&mut self) -> impl Future<Output = io::Result<String>> {
+        async { Ok(String::new()) }
+    }
 }
 
 /// Reads a rules file.

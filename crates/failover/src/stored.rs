@@ -317,6 +317,30 @@ mod tests {
     }
 
     #[test]
+    fn a_tail_has_a_gap_if_its_backlog_was_replaced_unseen() {
+        for (history, has_gap) in [("b", false), ("c", true)] {
+            let (mut old, mut new) = (Stored::default(), Stored::default());
+            let empty = seen("1", Role::Parked, "a", 0);
+            old.join_shard(ShardId(1));
+            old.observe(&empty, || DataId(1));
+            old.begin_tenure(FencingToken(7), &empty.log);
+            old.observe(&seen("1", Role::Primary, "b", 50), || DataId(1));
+
+            let copied = seen("2", Role::Parked, "b", 50);
+            new.learn(&old.lineages);
+            new.observe(&copied, || DataId(2));
+            new.begin_tenure(FencingToken(8), &copied.log);
+            new.observe(&seen("2", Role::Primary, "d", 50), || DataId(2));
+
+            let returned = seen("1", Role::Parked, history, 60);
+            old.observe(&returned, || DataId(1));
+            old.learn(&new.lineages);
+            let tail = old.unsaved_tail(&returned.log, FencingToken(8)).unwrap();
+            assert_eq!(tail.has_gap, has_gap);
+        }
+    }
+
+    #[test]
     fn file_of_a_primary_without_a_backlog_ranks_above_its_replicas() {
         for (histories, expected) in [
             (&["alone"][..], (7, 53)),

@@ -555,3 +555,61 @@ fn check_that_hangs_a_primary_is_not_run_again_after_its_restart() {
     });
     set.write(set.wait_well(), "after");
 }
+
+#[test]
+fn key_that_expires_while_writes_are_paused_counts_as_changed() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    commands(&set, 0, "set user:balance 100; wait 2 0");
+    let (old, new) = diverge(&mut set, "incrby user:balance 5");
+    // With a check, a pause could end the order.
+    let port = set.nodes[old].port;
+    let database = format!("merge_rules = 'rules.toml'\nredis.address = '127.0.0.1:{port}'");
+    set.configure_agent(old, "", &database);
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    set.wait_well();
+    let unreplicated =
+        "eval \"redis.set_repl(redis.REPL_NONE) redis.call('pexpire', 'user:balance', 5)\" 0";
+    commands(
+        &set,
+        new,
+        &format!("multi; {unreplicated}; client pause 1500 write; exec"),
+    );
+    divergence(&set, &["merge", "1"]).ok();
+    let held = divergence(&set, &["export", "1", "--held"]).ok();
+    assert!(held.contains("changed since the fork"), "{held}");
+    assert_eq!(commands(&set, new, "exists user:balance"), "0");
+}
+
+#[test]
+fn an_interrupted_merge_does_not_go_on_without_its_ledger() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let (old, new) = diverge(&mut set, &"incr n:a;".repeat(10_000));
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    set.wait_well();
+    // The order stops halfway, once its ledger has filled the primary's memory.
+    let memory = commands(&set, new, "info memory");
+    let used = memory
+        .split_whitespace()
+        .find_map(|it| it.strip_prefix("used_memory:"));
+    let limit = (used.unwrap().parse::<u64>().unwrap() + 500_000) * 100 / 85;
+    commands(&set, new, &format!("config set maxmemory {limit}"));
+    assert_ne!(divergence(&set, &["merge", "1"]).code, 0);
+    let applied = commands(&set, new, "get n:a");
+    assert_ne!(applied, "");
+    let ledgers = commands(&set, new, "keys quorate:merged:*");
+    commands(&set, new, &format!("config set maxmemory 0; del {ledgers}"));
+    for _ in 0..2 {
+        let said = divergence(&set, &["merge", "1"]);
+        assert!(said.err.contains("lost the ledger"), "{}", said.err);
+    }
+    assert_eq!(commands(&set, new, "get n:a"), applied);
+    divergence(&set, &["discard", "1"]).ok();
+}

@@ -224,7 +224,7 @@ impl Manifest {
             counts: WriteCounts::default(),
         };
         if listing == Listing::Outcomes {
-            NewFile::create(path.join(UNFINISHED_FILE))?.commit()?;
+            pass.begin(&path.join(UNFINISHED_FILE), order).await?;
         }
         let read = || {
             TailReader::open(path, Listing::Outcomes)
@@ -271,6 +271,25 @@ struct Pass<T> {
 }
 
 impl<T: Target> Pass<T> {
+    /// Marks the order as unfinished, by a file with the id of the ledger that its merge relies on.
+    async fn begin(&mut self, mark: &Path, order: DivergenceOrder) -> io::Result<()> {
+        let mut id = match std::fs::read_to_string(mark) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+            read => read?,
+        };
+        if order == DivergenceOrder::Merge {
+            let earlier = std::mem::replace(&mut id, self.target.ledger_id().await?);
+            if !earlier.is_empty() && earlier != id {
+                return Err(refusal(
+                    "the leader has lost the ledger of an interrupted merge, so writes could be applied twice; compare `export` with the data, then `discard`",
+                ));
+            }
+        }
+        let mut file = NewFile::create(mark.to_owned())?;
+        file.append(id.as_bytes())?;
+        file.commit()
+    }
+
     async fn flush(&mut self) -> io::Result<()> {
         let steps = self.merger.steps();
         let verdicts = match steps {

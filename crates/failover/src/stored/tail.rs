@@ -107,7 +107,15 @@ impl Stored {
             .lineages
             .iter()
             .any(|it| it.fork.parent.as_ref() == Some(id));
-        !has_backlog || self.alone > Some(fork) && !was_copied
+        !has_backlog || (self.alone > Some(fork) || self.has_new_backlog(id)) && !was_copied
+    }
+
+    /// Whether a successor began from an earlier history of the same promotion. Only a lost
+    /// backlog changes the history in between, which the agent misses if it is down.
+    fn has_new_backlog(&self, id: &str) -> bool {
+        let find = |id: &str| self.lineages.iter().find(|it| it.history == id);
+        let mut parents = (self.lineages.iter()).filter_map(|it| find(it.fork.parent.as_ref()?));
+        find(id).is_some_and(|own| parents.any(|it| it.fork == own.fork && it.history != id))
     }
 
     /// Call it before the driver is told to save a tail.

@@ -23,6 +23,7 @@ local function parse_edit(at)
     max = tonumber(ARGV[at + 4]), assumed = tonumber(ARGV[at + 5]), key = key, first = at + 8, last = last,
     id = ARGV[at + 1] .. ' ' .. key, expires = ARGV[at + 6],
   }
+  if edit.expires == 'unchanged' then edit.needs_unchanged, edit.expires = true, '' end
   if name == 'HSET' or name == 'HINCRBY' then
     edit.field, edit.reader = ARGV[at + 10], 'HGET'
   elseif name == 'ZADD' or name == 'ZINCRBY' then
@@ -139,7 +140,7 @@ end
 local function decide(edits, held)
   local numbers, loses, is_outbid, has_other_rule = {}, true, false, false
   for _, edit in ipairs(edits) do
-    local reason = held[edit.id] and 'an earlier write to its key is not merged' or propose(edit, numbers)
+    local reason = held[edit.id] or propose(edit, numbers)
     if reason then return 'h' .. reason end
     loses = loses and edit.loses
     is_outbid = is_outbid or edit.is_outbid
@@ -228,17 +229,31 @@ local function merge(at, edits, held)
   return verdict
 end
 
-local verdicts, held, at = {}, {}, 2
+-- A key can expire between the last look of `WATCH` and the script's start, when the clock stops.
+local function has_just_expired(edit)
+  if not pcall(select_db, edit.db) then return false end
+  local keys = call('DBSIZE')
+  return call('EXISTS', edit.key) == 0 and call('DBSIZE') < keys
+end
+
+local writes, held, at = {}, {}, 2
 while ARGV[at] do
-  local edits, next_at = {}, at + 4
+  local edits, next_at = { at = at }, at + 4
   for n = 1, tonumber(ARGV[at + 3]) do
     edits[n], next_at = parse_edit(next_at)
+    if edits[n].needs_unchanged and has_just_expired(edits[n]) then
+      held[edits[n].id] = 'the key has changed since the fork'
+    end
   end
-  local verdict = merge(at, edits, held)
+  writes[#writes + 1], at = edits, next_at
+end
+
+local verdicts = {}
+for n, edits in ipairs(writes) do
+  verdicts[n] = merge(edits.at, edits, held)
   -- A write with edits was discarded by another node's copy of the tail.
-  if verdict:find('^[dh]') then
-    for _, edit in ipairs(edits) do held[edit.id] = true end
+  if verdicts[n]:find('^[dh]') then
+    for _, edit in ipairs(edits) do held[edit.id] = 'an earlier write to its key is not merged' end
   end
-  verdicts[#verdicts + 1], at = verdict, next_at
 end
 return verdicts

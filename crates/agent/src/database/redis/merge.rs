@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use quorate_client::divergence::{
     Edit, Effect, KeyFilter, Outcome, Plan, Scope, Service, Step, Strategy, Target, Verdict, Write,
@@ -19,6 +19,9 @@ use crate::database::divergence::Primary;
 use crate::resp::{Connection, Frame, Pipeline, text_of};
 
 const SCRIPT: &str = include_str!("merge.lua");
+/// A read deletes a key that has expired, which the stream then shows. Redis deletes none while
+/// writes are paused, as for a switch; a script waits until that is over.
+const DELETE_EXPIRED: &str = "redis.call('EXISTS', unpack(ARGV))";
 /// Time limit for a batch that may be slow. Retrying a slower one could cause repeated failovers.
 const BATCH_TIME_MAX: Duration = Duration::from_secs(1);
 const REPLICATION_TIME: Duration = Duration::from_secs(5);
@@ -141,9 +144,11 @@ fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit, previewed: &KeyFilter) {
         (Strategy::Union, _) => "union",
         _ => "repeat",
     };
-    let expires = change
-        .expires_at_ms
-        .filter(|_| edit.merge != Strategy::Unchanged);
+    // Under `unchanged`, the repeated commands set the time themselves.
+    let expires = match edit.merge {
+        Strategy::Unchanged => "unchanged".into(),
+        _ => (change.expires_at_ms.map(|it| it.to_string())).unwrap_or_default(),
+    };
     // Any number tells the script that the key would exist.
     let would_exist = change.effect == Effect::Expire && previewed.contains(change);
     let assumed = edit.assumed.or(would_exist.then_some(0.0));
@@ -153,7 +158,7 @@ fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit, previewed: &KeyFilter) {
     words.extend(
         head.into_iter()
             .chain(numbers)
-            .chain([expires.map(|it| it.to_string()).unwrap_or_default()])
+            .chain([expires])
             .chain([command.len().to_string()])
             .map(String::into_bytes),
     );
@@ -204,9 +209,9 @@ impl RedisTarget {
         let mut pipeline = Pipeline::default();
         for (db, keys) in &by_db {
             pipeline.push(&["SELECT", &db.to_string()]);
-            // `EXISTS` deletes a key that has expired, which the stream then shows.
-            for command in ["WATCH", "EXISTS"] {
-                pipeline.push(&[&[command.as_bytes()], &keys[..]].concat());
+            for command in [&["WATCH"][..], &["EVAL", DELETE_EXPIRED, "0"]] {
+                let words = command.iter().map(|it| it.as_bytes());
+                pipeline.push(&Vec::from_iter(words.chain(keys.iter().copied())));
             }
         }
         // An open stream is always read, or the primary would buffer it.
@@ -381,6 +386,25 @@ impl Target for RedisTarget {
             };
         }
         Err(io::Error::other("another node merges the same keys"))
+    }
+
+    /// Each ledger's id is in the field of offset 0, which no write has.
+    async fn ledger_id(&mut self) -> io::Result<String> {
+        self.check_memory(0).await?;
+        self.unchecked_bytes = MEMORY_CHECK_BYTES;
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let (new, mut ids) = (now.as_nanos().to_string(), Vec::new());
+        for tenure in &self.scope.tenures {
+            let (key, mut pipeline) = (
+                ledger_key(self.scope.shard.id, tenure.token),
+                Pipeline::default(),
+            );
+            pipeline.push(&["HSETNX", &key, "0", &new]);
+            pipeline.push(&["HGET", &key, "0"]);
+            ids.push(text_of(&run(&mut self.connection, pipeline).await?));
+        }
+        self.replicated().await?;
+        Ok(ids.join(" "))
     }
 
     /// Asks the members' agents, because `WAIT` also counts replicas outside the set.
