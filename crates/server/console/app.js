@@ -143,8 +143,15 @@ function go(address) {
 
 /** The clipboard API needs HTTPS, and this does not. @param {Element} command */
 function copy(command) {
-  getSelection()?.selectAllChildren(command.querySelector("code") ?? command);
+  const code = command.querySelector("code") ?? command;
+  getSelection()?.selectAllChildren(code);
+  // Browsers copy a selected no-break space as a space, which would change a name.
+  document.oncopy = (event) => {
+    event.clipboardData?.setData("text/plain", code.textContent ?? "");
+    event.preventDefault();
+  };
   patch(part("toast"), document.execCommand("copy") ? "Copied" : "Press Ctrl-C to copy");
+  document.oncopy = null;
   setTimeout(() => patch(part("toast")), 1500);
 }
 

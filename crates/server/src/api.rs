@@ -227,7 +227,8 @@ impl ApiState {
         command: Command,
     ) -> Request {
         let wall = crate::clock::wall();
-        let trace = crate::traces::trace_of(&command, trace);
+        let trace = (self.history.trace_of(&command))
+            .unwrap_or_else(|| crate::traces::trace_of(&command, trace));
         Request::Propose(Box::new(Proposal {
             principal,
             request,

@@ -14,8 +14,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use quorate_coord::Command;
-use quorate_types::{ClusterId, ClusterTime, LogIndex, NodeName, SessionId, TraceId};
+use quorate_coord::{Command, ShardCommand};
+use quorate_types::{
+    ClusterId, ClusterTime, LogIndex, NodeName, ReplicaReport, SessionId, TraceId,
+};
 
 pub use self::report::{
     Events, Expiry, Failovers, Hour, KeepAlives, LateKeepAlive, LostElection, Report, Sample,
@@ -82,6 +84,15 @@ impl Events {
             );
         }
         self.hours.back_mut().expect("it was just added")
+    }
+
+    /// The hour of a past event. A server that lags must book it where the others have.
+    fn hour_of(&mut self, at_ms: u64) -> &mut Hour {
+        let begin_ms = at_ms / HOUR_MS * HOUR_MS;
+        match self.hours.iter().rposition(|it| it.at_ms == begin_ms) {
+            Some(place) => &mut self.hours[place],
+            None => self.this_hour(),
+        }
     }
 }
 
@@ -191,14 +202,18 @@ impl History {
 
     /// The trace of the failover that a node's report continues.
     pub(crate) fn trace_of(&self, command: &Command) -> Option<TraceId> {
-        let Command::Report { reports, .. } = command else {
-            return None;
+        let tenure = match command {
+            Command::Report { reports, .. } => &reports.first()?.0,
+            Command::Shards(ShardCommand::Report { reports, .. }) => {
+                reports.iter().find_map(|it| match it {
+                    ReplicaReport::Answer { tenure, .. } => Some(tenure),
+                    _ => None,
+                })?
+            }
+            _ => return None,
         };
         // A large failover holds the lock for long, and reports must not wait for it.
-        self.tracker
-            .try_lock()
-            .ok()?
-            .trace_of(&reports.first()?.0.group)
+        self.tracker.try_lock().ok()?.trace_of(&tenure.group)
     }
 }
 

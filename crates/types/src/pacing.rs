@@ -85,6 +85,8 @@ pub enum NodeHealth {
 impl NodeHealth {
     /// The failure of a managed database that has been silent for a TTL.
     pub const DATABASE_SILENT: &str = "the database does not answer";
+    /// How other failures begin if the database may still run, so that its agent waits for a TTL.
+    pub const DATABASE_FAILS: &str = "the database fails: ";
 }
 
 /// How an order ended.

@@ -198,7 +198,9 @@ fn print(findings: &Findings) -> anyhow::Result<()> {
     if findings.failovers.is_empty() {
         output::line(format!("no failover of a group in {observed} of history"))?;
     } else {
-        output::line(format!("failovers of groups in {observed} of history:"))?;
+        output::line(format!(
+            "failovers of groups in {observed} of history, counted by whole hours:"
+        ))?;
         output::table(&table)?;
     }
     for (number, it) in (1..).zip(&findings.advice) {

@@ -274,3 +274,27 @@ fn a_leader_without_answers_needs_a_longer_election_timeout_and_a_handover_does_
         command(&cluster, "election_timeout_too_short")
     });
 }
+
+#[test]
+fn contenders_that_die_together_count_each_leaderless_moment_once() {
+    let cluster = Cluster::start_with(&[]);
+    let mut nodes = Vec::new();
+    for (name, ttl) in [("a", "3s"), ("b", "5s"), ("c", "7s")] {
+        nodes.push(Process::spawn(&mut cluster.quorate(&[
+            "contend", "g", "--create", "--name", name, "--ttl", ttl, "--", "sleep", "600",
+        ])));
+        eventually("it contends", || {
+            let why = cluster.run(&["why", "g", "-o", "json"]).out;
+            why.contains(&format!("\"{name}\"")).then_some(())
+        });
+    }
+    let since = Instant::now();
+    nodes.iter().for_each(|it| it.signal(Signal::KILL));
+    await_phase(&cluster, "g", "vacant");
+    let counted_ms = eventually("the failovers are counted", || {
+        findings(&cluster)["failovers"]["expired"]["leaderless_ms"].as_u64()
+    });
+    // The first TTL began at the last keep-alive before the kill.
+    let real_ms = since.elapsed().as_millis() as u64 + 3_000;
+    assert!(counted_ms <= real_ms, "{counted_ms} of {real_ms} ms");
+}

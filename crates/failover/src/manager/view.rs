@@ -53,11 +53,11 @@ impl Manager {
     pub(super) fn problem(&self, now: Time) -> Option<String> {
         let seen = match (&self.database.seen, &self.database.outage) {
             (Some(seen), None) if !self.is_down(now) => &seen.it,
-            (
-                _,
-                Some(Outage::Stopped(why) | Outage::Unknown(why) | Outage::Refusing { why, .. }),
-            ) => {
-                return Some(why.clone());
+            (_, Some(Outage::Stopped(why))) => return Some(why.clone()),
+            (_, Some(Outage::Unknown(why) | Outage::Refusing { why, .. }))
+                if why != NodeHealth::DATABASE_SILENT =>
+            {
+                return Some(format!("{}{why}", NodeHealth::DATABASE_FAILS));
             }
             _ => return Some(NodeHealth::DATABASE_SILENT.into()),
         };

@@ -145,7 +145,7 @@ export function group({ group: { name, phase, contenders: total }, why, leaders,
 /** @param {Page<Member>} page */
 export function nodes(page) {
   const chosen = page.items.find((it) => it.name === parameter("q"))?.name;
-  const rows = table(page.items, "No node matches.", {
+  const rows = table(page.items, "No node matches. Dead nodes may be missing.", {
     Node: (it) => nodeLink(it.name),
     Session: (it) => badge(it.is_live ? "up" : "down"),
     Admission: (it) => badge(it.admission),

@@ -591,10 +591,7 @@ impl<'a> NodeStream<'a> {
         };
         let request = self.api.proposal(
             self.caller.principal.clone(),
-            self.api
-                .history
-                .trace_of(&command)
-                .unwrap_or(self.caller.trace),
+            self.caller.trace,
             key,
             self.contract,
             command,

@@ -30,7 +30,7 @@ struct Failover {
     span: Span,
     cause: Cause,
     node: String,
-    /// For an expiry, the node's last keep-alive.
+    /// For an expiry, the node's last keep-alive, or its first election after that.
     began: SystemTime,
     groups: u64,
     unled: u64,
@@ -40,6 +40,7 @@ struct Failover {
 /// A group without a leader.
 struct Gap {
     failover: Key,
+    began: SystemTime,
     /// When its phase began, if it gets spans.
     phase_began: Option<SystemTime>,
 }
@@ -65,10 +66,7 @@ struct Moment<'a> {
 
 impl Moment<'_> {
     fn unix_ms(&self) -> u64 {
-        self.now
-            .duration_since(SystemTime::UNIX_EPOCH)
-            .unwrap_or_default()
-            .as_millis() as u64
+        ms_between(SystemTime::UNIX_EPOCH, self.now)
     }
 
     /// When a node's session began, or this moment if that was earlier.
@@ -76,6 +74,13 @@ impl Moment<'_> {
         let session = self.state.session(self.state.node(node)?.session?)?;
         Some(self.unix_ms() + session.opened_at.ms_since(self.entry.cluster_time))
     }
+}
+
+fn ms_between(earlier: SystemTime, later: SystemTime) -> u64 {
+    later
+        .duration_since(earlier)
+        .unwrap_or_default()
+        .as_millis() as u64
 }
 
 fn leads(api: &ApiState) -> bool {
@@ -87,11 +92,7 @@ fn is_led(phase: Phase) -> bool {
 }
 
 impl Failover {
-    fn count(&mut self, groups: u64, now: SystemTime) {
-        let ms = now
-            .duration_since(self.began)
-            .unwrap_or_default()
-            .as_millis() as u64;
+    fn count(&mut self, groups: u64, ms: u64) {
         self.led.add(Failovers {
             count: groups,
             leaderless_ms: groups * ms,
@@ -100,7 +101,7 @@ impl Failover {
     }
 
     fn finish(mut self, api: &ApiState, now: SystemTime) {
-        self.count(self.unled, now);
+        self.count(self.unled, ms_between(self.began, now));
         let Self {
             span,
             cause,
@@ -111,7 +112,7 @@ impl Failover {
             ..
         } = self;
         lock(&api.history.events)
-            .this_hour()
+            .hour_of(ms_between(SystemTime::UNIX_EPOCH, now))
             .failovers
             .entry(cause)
             .or_default()
@@ -150,7 +151,7 @@ impl Tracker {
     /// The failovers that are not over, with their times so far.
     pub(super) fn unfinished(&self) -> Vec<(Cause, Failovers)> {
         let so_far = |mut it: Failover| {
-            it.count(it.unled, SystemTime::now());
+            it.count(it.unled, ms_between(it.began, SystemTime::now()));
             (it.cause, it.led)
         };
         self.open.values().cloned().map(so_far).collect()
@@ -250,6 +251,7 @@ impl Tracker {
                 .any(|(id, at_ms)| *id == session && at_ms + 2 * ttl_ms >= at.unix_ms()),
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             was_unhealthy: false,
+            was_failing: false,
             has_agent: at.state.knows_agent(&node),
             session,
             node,
@@ -276,6 +278,7 @@ impl Tracker {
                 was_closed: false,
                 back_after_ms: None,
                 was_unhealthy: true,
+                was_failing: false,
                 has_agent: true,
             };
             tokio::spawn(super::unhealthy::note_release(
@@ -298,11 +301,14 @@ impl Tracker {
             return;
         }
         let (key, traces) = ((at.entry.index, tenure.holder), &at.api.calls.traces);
+        let expired = tenure.holder.filter(|_| cause == Cause::Expired);
+        let ttl_ms = expired
+            .and_then(|it| self.sessions.get(&it))
+            .map_or(0, |it| it.1);
+        // If a dead node was elected, the time before that belongs to the last failover.
+        let tenure_ms = at.entry.cluster_time.ms_since(tenure.granted_at);
+        let began = at.now - Duration::from_millis(ttl_ms.min(tenure_ms));
         let failover = self.open.entry(key).or_insert_with(|| {
-            let expired = tenure.holder.filter(|_| cause == Cause::Expired);
-            let ttl_ms = expired
-                .and_then(|it| self.sessions.get(&it))
-                .map_or(0, |it| it.1);
             // All servers must make up the same id.
             let made_up =
                 || TraceId(fastrand::Rng::with_seed(at.api.cluster.0 ^ at.entry.index.0).u128(1..));
@@ -316,12 +322,13 @@ impl Tracker {
                     .seeded(key.0.0.rotate_left(32) ^ key.1.map_or(0, |it| it.0)),
                 cause,
                 node: tenure.node.iter().map(NodeName::as_str).collect(),
-                began: at.now - Duration::from_millis(ttl_ms),
+                began,
                 groups: 0,
                 unled: 0,
                 led: Failovers::default(),
             }
         });
+        failover.began = failover.began.min(began);
         (failover.groups, failover.unled) = (failover.groups + 1, failover.unled + 1);
         let phase_began =
             (traces.is_on() && failover.groups <= TRACED_GROUPS_MAX).then_some(at.now);
@@ -329,6 +336,7 @@ impl Tracker {
             name.clone(),
             Gap {
                 failover: key,
+                began,
                 phase_began,
             },
         );
@@ -340,6 +348,7 @@ impl Tracker {
             && let Some(Gap {
                 failover,
                 phase_began: Some(began),
+                ..
             }) = self.gaps.get_mut(name)
             && let Some(failover) = self.open.get(failover)
         {
@@ -365,11 +374,15 @@ impl Tracker {
     }
 
     fn close_gap(&mut self, at: &Moment<'_>, name: &GroupName) {
-        if let Some(Gap { failover: key, .. }) = self.gaps.remove(name)
+        if let Some(Gap {
+            failover: key,
+            began,
+            ..
+        }) = self.gaps.remove(name)
             && let Some(failover) = self.open.get_mut(&key)
         {
             failover.unled -= 1;
-            failover.count(1, at.now);
+            failover.count(1, ms_between(began, at.now));
             // The entry that begins a failover may still add groups to it.
             if failover.unled == 0
                 && key.0 < at.entry.index

@@ -142,6 +142,9 @@ pub struct Expiry {
     /// Whether it gave up by itself. Then `was_connected` says that its database hung.
     #[serde(default)]
     pub was_unhealthy: bool,
+    /// Whether its database gave errors for a TTL before that.
+    #[serde(default)]
+    pub was_failing: bool,
     /// Whether an agent is known for the node.
     #[serde(default)]
     pub has_agent: bool,
@@ -151,7 +154,7 @@ impl Expiry {
     /// Whether its groups had to wait for the TTL.
     #[must_use]
     pub fn has_waited(&self) -> bool {
-        self.was_connected || !self.was_unhealthy
+        self.was_connected || self.was_failing || !self.was_unhealthy
     }
 }
 

@@ -17,17 +17,17 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Counts a release without a handover like an expiry, if its node turns out to be unhealthy.
 pub(super) async fn note_release(api: Arc<ApiState>, cause: Cause, mut release: Expiry) {
-    let is_silent = async {
+    let problem = async {
         loop {
             if let Some(Outage::Unhealthy(why)) =
                 api.publisher.version().state.outage_of(&release.node)
             {
-                return why == NodeHealth::DATABASE_SILENT;
+                return why.to_owned();
             }
             sleep(CHECK_INTERVAL).await;
         }
     };
-    let Ok(is_silent) = timeout(HEALTH_TIMEOUT, is_silent).await else {
+    let Ok(problem) = timeout(HEALTH_TIMEOUT, problem).await else {
         return;
     };
     let mut events = lock(&api.history.events);
@@ -38,20 +38,20 @@ pub(super) async fn note_release(api: Arc<ApiState>, cause: Cause, mut release: 
     {
         return;
     }
-    if is_silent {
-        // The agent has waited for a TTL.
+    release.was_connected = problem == NodeHealth::DATABASE_SILENT;
+    release.was_failing = problem.starts_with(NodeHealth::DATABASE_FAILS);
+    if release.has_waited() {
         let waited = Failovers {
             count: 0,
             leaderless_ms: release.ttl_ms,
             leaderless_ms_max: release.ttl_ms,
         };
         events
-            .this_hour()
+            .hour_of(release.at_ms)
             .failovers
             .entry(cause)
             .or_default()
             .add(waited);
     }
-    release.was_connected = is_silent;
     push_bounded(&mut events.expiries, release, EVENTS_MAX);
 }

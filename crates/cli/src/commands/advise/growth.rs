@@ -108,7 +108,7 @@ fn quota(report: &Report) -> Option<Advice> {
         ),
         _ => (
             "compaction frees overwritten and deleted values; watchers that lag further must read anew. If the keys are all new, or it fills in ten minutes, raise --quota-backend-bytes too",
-            "quorate server --auto-compaction-retention 5m ...   # at once: quorate kv compact REVISION".into(),
+            "quorate server --auto-compaction-mode periodic --auto-compaction-retention 5m ...   # at once: quorate kv compact REVISION".into(),
         ),
     };
     Some(Advice {

@@ -251,18 +251,15 @@ pub(super) fn advise(reports: &[Report], nodes: &[NodeView], is_complete: bool) 
         }
         by_node.entry(&expiry.node).or_default().push(expiry);
     }
-    let mut advice: Vec<_> = by_ttl
-        .iter()
-        .filter(|(_, all)| {
-            all.iter()
-                .any(|it| pause_ms(it).is_some() && in_use.covers(it.ttl_ms, &it.node, it.session))
-        })
-        .filter_map(|(ttl, it)| too_short(*ttl, it))
-        .collect();
-    if advice.is_empty() {
-        advice
-            .extend((in_use.newest.keys()).filter_map(|it| nearly_expires(*it, reports, &in_use)));
-    }
+    let longer_ttl = |ttl_ms: &u64| {
+        let is_open =
+            |it: &&Expiry| pause_ms(it).is_some() && in_use.covers(it.ttl_ms, &it.node, it.session);
+        (by_ttl.get(ttl_ms))
+            .filter(|all| all.iter().any(is_open))
+            .and_then(|all| too_short(*ttl_ms, all))
+            .or_else(|| nearly_expires(*ttl_ms, reports, &in_use))
+    };
+    let mut advice: Vec<_> = in_use.newest.keys().filter_map(longer_ttl).collect();
     if is_complete {
         let now_ms = reports
             .iter()
@@ -306,6 +303,7 @@ mod tests {
                 was_closed,
                 back_after_ms: Some(2_000),
                 was_unhealthy: false,
+                was_failing: false,
                 has_agent: false,
             }));
             let hour = json!({ "keep_alives": { "15000": { "count": 99, "gap_ms_max": 4_000 } } });
