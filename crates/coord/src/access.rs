@@ -6,7 +6,7 @@
 
 pub(crate) mod approvals;
 mod basis;
-mod effects;
+pub(crate) mod effects;
 mod nodes;
 pub(crate) mod owners;
 pub(crate) mod permissions;
@@ -275,6 +275,7 @@ impl State {
                 }
                 self.access.turned_auth_on = self.auth.turn_on(token_key);
                 self.access.is_on = true;
+                self.disown_sessions_of_strangers();
                 self.claim_live_names();
                 true
             }
@@ -361,7 +362,8 @@ impl State {
             }
             // The servers themselves act as this user.
             let is_needed = name == ROOT && self.auth.is_enabled();
-            if self.access.is_on && (is_needed || !has_admin(&auth, caller.as_str())) {
+            let checks_lockout = self.access.is_on || is_needed && self.has_planners();
+            if checks_lockout && (is_needed || !has_admin(&auth, caller.as_str())) {
                 return Err(Rejection::NoAdmin);
             }
             self.auth = auth;

@@ -236,7 +236,10 @@ impl State {
         // A change of access may turn the audit log on.
         let is_recorded = self.record.is_on || matches!(command, Command::Access { .. });
         if is_recorded && envelope.request != RequestKey::Internal {
-            let is_foreign = || self.has_planners() && self.ends_foreign_lease(envelope);
+            let is_foreign = || {
+                self.has_planners()
+                    && (self.ends_foreign_lease(envelope) || self.reports_for_another(envelope))
+            };
             let on = self
                 .subjects_of(command)
                 .or_else(|| is_foreign().then(Vec::new));

@@ -168,7 +168,10 @@ impl Subcommand for OverloadCommand {
             Self::Begin { server, why } => Message::ServerOverloaded { server, why },
             Self::End { server } => Message::OverloadOver { server },
             Self::Pin(mode) => Message::PinMode { mode },
-            Self::LimitRate { user, per_second } => Message::LimitRate { user, per_second },
+            Self::LimitRate { user, per_second } => {
+                let subjects = vec![Subject::User(user.to_string())];
+                return Some((Message::LimitRate { user, per_second }, subjects));
+            }
             Self::Renew { .. } | Self::SlowLeader { .. } | Self::TrimOwnKeys { .. } => return None,
         };
         Some((what, Vec::new()))

@@ -148,6 +148,7 @@ pub const CALLS: &[(&str, Needs)] = &[
     ("/quorate.v1.Quorate/CancelOperation", Role(Action::Operate)),
     ("/quorate.v1.Quorate/ExcludeNode", Role(Action::Operate)),
     ("/quorate.v1.Quorate/ForgetAgent", Role(Action::Operate)),
+    ("/quorate.v1.Quorate/ListSetAgents", Role(Action::View)),
     ("/quorate.v1.Quorate/OfferAgent", Role(Action::Contend)),
     ("/quorate.v1.Quorate/TakeOrders", Role(Action::Contend)),
     ("/quorate.v1.Quorate/EndStep", Role(Action::Contend)),

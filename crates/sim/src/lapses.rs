@@ -18,6 +18,9 @@ fn subject(command: &Command, state: &State) -> String {
         | Command::SteerShards {
             order: ShardOrder::Move { shard: group, .. },
         } => identity(group),
+        Command::RevokeSession { session } => {
+            format!("{:?}", state.session(*session).map(|it| it.key))
+        }
         Command::Transfer { group, .. } => {
             let tenure = state
                 .group(group)

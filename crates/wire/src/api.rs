@@ -51,7 +51,8 @@ pub use operation::{
 };
 pub use operation_details::{
     AgentDetail, AgentOrder, AgentOrders, CancelOperation, EndStep, ExcludeNode, ForgetAgent,
-    OfferAgent, OperationDetail, OperationDetails, StartPacedOperation, StepDetail,
+    ListSetAgents, OfferAgent, OperationDetail, OperationDetails, SetAgents, StartPacedOperation,
+    StepDetail,
 };
 pub use overload::{GetOverload, LimitRate, OverloadView, PinMode};
 pub use proof::{ListKeys, ProveTenure, SignedProof};
@@ -436,6 +437,14 @@ pub trait Api: Send + Sync + 'static {
     }
     /// Forgets an agent that is gone, or that its node had a session.
     async fn forget_agent(&self, _caller: Caller, _request: ForgetAgent) -> Result<Done, ApiError> {
+        Err(ApiError::invalid("this server is older than 0.3.0"))
+    }
+    /// The agents of a managed database.
+    async fn list_set_agents(
+        &self,
+        _caller: Caller,
+        _request: ListSetAgents,
+    ) -> Result<SetAgents, ApiError> {
         Err(ApiError::invalid("this server is older than 0.3.0"))
     }
     /// Offers to run steps on a node, with the node's health. Call it again when either changes.

@@ -11,12 +11,12 @@ use crate::api::{
     Decided, DeleteGroup, DivergenceList, Done, EndStep, ExcludeNode, ExplainGroup, Explanation,
     FinishMerge, ForgetAgent, Freshness, GetGroup, GetHistory, GetOverload, GroupDetail, GroupPage,
     HistoryDocument, HostReplicas, HostShards, KeyHistory, LimitRate, ListAccess, ListBlocked,
-    ListChanges, ListDivergences, ListGroups, ListKeys, ListOperations, ListShards, Moving,
-    NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails, OperationList,
+    ListChanges, ListDivergences, ListGroups, ListKeys, ListOperations, ListSetAgents, ListShards,
+    Moving, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails, OperationList,
     OperationStarted, OverloadView, PageShards, PinMode, ProveRecord, ProveTenure, ReadRecord,
     Rebalance, RecordPage, RecordProof, ReleaseName, ReportLag, ReportReplicas, ReportStep,
     ReportTail, RequestDone, ResizeSet, RevokeSession, RouteUpdate, ServerStatus, SessionDown,
-    ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
+    SetAgents, ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
     SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup,
     TransferLeader, UpdateGroup, WatchGroups, WatchItem, WatchRoutes,
 };
@@ -142,6 +142,8 @@ as_protobuf! {
     EndStep: EndStepRequest,
     OperationDetails: DescribeOperationsReply,
     AgentOrders: TakeOrdersReply,
+    ListSetAgents: ListSetAgentsRequest,
+    SetAgents: ListSetAgentsReply,
 }
 
 #[cfg(test)]

@@ -19,14 +19,15 @@ use crate::api::{
     ExcludeNode, ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup,
     GetHistory, GetOverload, GroupDetail, GroupPage, HistoryDocument, HostReplicas, HostShards,
     KeyHistory, LimitRate, ListAccess, ListBlocked, ListChanges, ListDivergences, ListGroups,
-    ListKeys, ListOperations, ListShards, MESSAGE_BYTES_MAX, Membership, Moving,
+    ListKeys, ListOperations, ListSetAgents, ListShards, MESSAGE_BYTES_MAX, Membership, Moving,
     NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails,
     OperationList, OperationStarted, OverloadView, PageShards, PinMode, ProveRecord, ProveTenure,
     ReadRecord, Rebalance, RecordPage, RecordProof, ReleaseName, ReportLag, ReportReplicas,
     ReportStep, ReportTail, RequestDone, ResizeSet, RevokeSession, RouteUpdate, ServerStatus,
-    SessionDown, ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
-    SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup,
-    TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem, WatchRoutes,
+    SessionDown, SetAgents, ShardList, ShardNews, ShardPage, SignedProof, StartOperation,
+    StartPacedOperation, SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards,
+    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem,
+    WatchRoutes,
 };
 use crate::convert::{bad_answer, error_of};
 use crate::proto;
@@ -544,6 +545,10 @@ impl ApiClient {
     unary! {
         /// Forgets an agent that is gone, or that its node had a session.
         forget_agent(ForgetAgent) -> Done
+    }
+    unary! {
+        /// The agents of a managed database.
+        list_set_agents(ListSetAgents) -> SetAgents
     }
     unary! {
         /// Offers to run steps on a node, with the node's health. Call it again when either

@@ -552,6 +552,13 @@ impl Quorate for Service {
         unary!(self, request, forget_agent)
     }
 
+    async fn list_set_agents(
+        &self,
+        request: Request<proto::ListSetAgentsRequest>,
+    ) -> Answer<proto::ListSetAgentsReply> {
+        unary!(self, request, list_set_agents)
+    }
+
     async fn offer_agent(
         &self,
         request: Request<proto::OfferAgentRequest>,

@@ -332,9 +332,13 @@ fn how_to_start(context: &Context, members: &[ServerMember], added: &ServerMembe
         ""
     };
     let quoted = |word: &str| format!("'{}'", word.replace('\'', r"'\''"));
-    let user = context.user().map_or_else(String::new, |(name, _)| {
-        format!(" --user {}    # with QUORATE_PASSWORD set", quoted(name))
-    });
+    let user = match context.user() {
+        Some((name, _)) => format!(" --user {}    # with QUORATE_PASSWORD set", quoted(name)),
+        None if context.has_certificates() => {
+            "    # with access control, add a user's --cacert, --cert and --key".into()
+        }
+        None => String::new(),
+    };
     format!(
         "now start server {} with the same settings as the others (TLS, --replace-silent-after-s ...):\n\
          quorate server --name {} --data-dir EMPTY-DIRECTORY \\\n    \

@@ -127,6 +127,10 @@ impl Set {
             })
     }
 
+    async fn agents(&self, client: &Client) -> anyhow::Result<Vec<AgentDetail>> {
+        Ok(client.list_set_agents(&self.name).await?.agents)
+    }
+
     async fn spec(&self, client: &Client) -> anyhow::Result<ShardSpec> {
         let sets = client.list_shards(None).await?.sets.into_iter();
         let mut found = sets.filter(|it| it.set == self.name);
@@ -202,19 +206,16 @@ fn sized(mut spec: ShardSpec, replicas: u32, acks: u32) -> anyhow::Result<ShardS
 }
 
 /// Refuses a node that has no database for the set.
-async fn check_agent(client: &Client, node: &NodeName) -> anyhow::Result<()> {
-    if client
-        .list_operations(None)
-        .await?
-        .agents
+fn check_agent(agents: &[AgentDetail], node: &NodeName) -> anyhow::Result<()> {
+    if agents
         .iter()
-        .any(|it| it.node == *node)
+        .any(|it| it.is_present && it.view.node == *node)
     {
         return Ok(());
     }
     let failure = Failure::new(Code::NotFound, format!("no agent runs for node `{node}`"));
     Err(failure
-        .with_hint("start it first; `quorate op agents` lists the agents, as NODE.SET")
+        .with_hint("start it first (with access control, it needs the role `node` for the set); `quorate op agents` lists the agents, as NODE.SET")
         .into())
 }
 
@@ -256,13 +257,9 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
     let (set, client) = (Set::new(&args.set.set)?, context.client()?);
     let primary = set.node(&args.primary)?;
     let spec = new_spec(&primary, args.replicas, args.wait_replicas)?;
-    check_agent(&client, &primary).await?;
-    let agents = client.list_operations(None).await?.agents;
-    let suffix = node_of("", set.name.as_str());
-    let count = agents
-        .iter()
-        .filter(|it| it.node.as_str().ends_with(&suffix))
-        .count();
+    let agents = set.agents(&client).await?;
+    check_agent(&agents, &primary)?;
+    let count = agents.iter().filter(|it| it.is_present).count();
     if count > args.replicas as usize {
         // The servers would choose among them, and might leave the primary out.
         let message = format!(
@@ -355,18 +352,17 @@ async fn check_not_paused(set: &Set, client: &Client) -> anyhow::Result<()> {
 }
 
 /// Refuses to remove a healthy server without which `WAIT` could confirm nothing.
-async fn check_dispensable(
-    client: &Client,
+fn check_dispensable(
+    agents: &[AgentDetail],
     node: &NodeName,
     replicas: &[(NodeName, ReplicaStatus)],
     acks: u32,
 ) -> anyhow::Result<()> {
-    let agents = client.describe_operations(None).await?.agents;
     let others = replicas
         .iter()
         .filter(|it| it.0 != *node && is_member(it.1));
-    let healthy = others.filter(|it| is_healthy(&agents, &it.0)).count();
-    if !is_healthy(&agents, node) || healthy > acks as usize {
+    let healthy = others.filter(|it| is_healthy(agents, &it.0)).count();
+    if !is_healthy(agents, node) || healthy > acks as usize {
         return Ok(());
     }
     let message = format!(
@@ -388,7 +384,7 @@ async fn resize(
     check_not_paused(&set, &client).await?;
     let replicas = set.replicas(&client).await?;
     if is_added {
-        check_agent(&client, &node).await?;
+        check_agent(&set.agents(&client).await?, &node)?;
     } else if replicas.iter().all(|(it, _)| *it != node) {
         let message = format!("`{}` has no replica on `{node}`", set.name);
         return Err(Failure::new(Code::NotFound, message).into());
@@ -399,7 +395,12 @@ async fn resize(
     let count = others.count() as u32 + u32::from(is_added);
     sized(spec.clone(), count, acks_of(&spec))?;
     if !is_added {
-        check_dispensable(&client, &node, &replicas, acks_of(&spec)).await?;
+        check_dispensable(
+            &set.agents(&client).await?,
+            &node,
+            &replicas,
+            acks_of(&spec),
+        )?;
     }
     let what = format!(
         "give `{}` {count} servers, {} {node}",

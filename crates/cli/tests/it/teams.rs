@@ -308,16 +308,20 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
             holds(&run(&mut by("ada", words)).ok()).then_some(())
         });
     };
+    fed(&mut by("ada", "access add-user otto"), "pw").ok();
+    run(&mut by("ada", "access grant otto operator db/")).ok();
     run(&mut by("ada", "access enable")).ok();
+    let foreign = run(&mut by("otto", "redis create other --primary n0"));
+    assert!(foreign.err.contains("viewer"), "{}", foreign.err);
     for n in 0..4 {
         if n == 3 {
-            run(&mut by("ada", "redis create db --primary n0")).ok();
+            run(&mut by("otto", "redis create db --primary n0")).ok();
             eventually("all is well", || {
-                (run(&mut by("ada", "redis status db")).code == 0).then_some(())
+                (run(&mut by("otto", "redis status db")).code == 0).then_some(())
             });
             set.write(0, "first");
             run(&mut by("ada", "access require drain --approvals 1")).ok();
-            assert_ne!(run(&mut by("ada", "redis remove db n2")).code, 0);
+            assert_ne!(run(&mut by("otto", "redis remove db n2")).code, 0);
             assert!(
                 run(&mut by("ada", "shards change db --replicas 2"))
                     .err

@@ -1,13 +1,13 @@
 //! Calls about operations that exist since 0.3.0. Where it is safe, they fall back to older calls.
 
 use quorate_types::{
-    FencingToken, NodeHealth, NodeName, OperationNumber, OperationPacing, OperationPlan, Revision,
-    SessionKey, StepOutcome, StepReport, StepResult,
+    FencingToken, GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing, OperationPlan,
+    Revision, SessionKey, StepOutcome, StepReport, StepResult,
 };
 use quorate_wire::api::{
     AgentOrder, AgentOrders, AgentView, ApiErrorKind, CancelOperation, Done, EndStep, ExcludeNode,
-    ForgetAgent, Freshness, ListOperations, OfferAgent, OperationDetails, OperationStarted,
-    StartPacedOperation, TakeSteps,
+    ForgetAgent, Freshness, ListOperations, ListSetAgents, OfferAgent, OperationDetails,
+    OperationStarted, SetAgents, StartPacedOperation, TakeSteps,
 };
 
 use super::Client;
@@ -104,6 +104,19 @@ impl Client {
                 async move { api.forget_agent(request, timeout).await }
             },
         )
+        .await
+    }
+
+    /// The agents of a managed database. Unlike the list of all agents, it takes only the right to
+    /// view the set.
+    ///
+    /// # Errors
+    /// `PermissionDenied`: the caller may not view the set.
+    pub async fn list_set_agents(&self, set: &GroupName) -> Result<SetAgents, Error> {
+        self.read("list the agents of a set", |api, timeout| async move {
+            api.list_set_agents(ListSetAgents::new(set.clone()), timeout)
+                .await
+        })
         .await
     }
 

@@ -2,7 +2,8 @@
 //! something that nobody has asked for.
 
 use quorate_types::{
-    Action, ApprovalRule, ChangeNumber, GroupName, Revision, ShardOrder, ShardSpec, TenureNumber,
+    Action, ApprovalRule, ChangeNumber, GroupName, Revision, SessionId, ShardOrder, ShardSpec,
+    TenureNumber,
 };
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +17,7 @@ pub(crate) type Bases = std::collections::BTreeMap<ChangeNumber, Basis>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Basis {
-    /// Of the group, or of a set's first shard.
+    /// Of the group, the session, or a set's first shard.
     incarnation: Option<Revision>,
     /// The tenure that a transfer ends.
     tenure: Option<TenureNumber>,
@@ -41,7 +42,14 @@ impl State {
             spec: self.shard_spec(set).cloned(),
             ..first_shard(set).map(|it| of_group(&it)).unwrap_or_default()
         };
+        // Clients choose the ids of leases, so another user may get the same one.
+        let of_session = |id: SessionId| Basis {
+            incarnation: self.session(id).map(|it| it.key.created),
+            ..Basis::default()
+        };
         match &**command {
+            Command::RevokeSession { session } => of_session(*session),
+            Command::RevokeLease { id, .. } => of_session(SessionId(*id)),
             Command::DeleteGroup { group, .. } | Command::UpdateGroup { group, .. } => {
                 of_group(group)
             }

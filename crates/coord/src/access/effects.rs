@@ -2,7 +2,7 @@
 
 use quorate_types::{
     AccessRole, Action, ApprovalRule, DeposeQuorum, GroupName, GroupSpec, OperationPlan,
-    OverduePolicy, SessionId, ShardOrder, StepCondition,
+    OverduePolicy, SessionId, SessionKey, ShardOrder, StepCondition,
 };
 
 use super::AccessChange;
@@ -40,6 +40,23 @@ fn protects_less(old: &GroupSpec, new: &GroupSpec, polls: bool) -> bool {
 
 fn drains(plan: &OperationPlan) -> bool {
     plan.steps().any(|it| it.after == StepCondition::Drained)
+}
+
+/// The session in whose name a command reports steps or shards.
+pub(crate) fn reporting_session(command: &Command) -> Option<SessionKey> {
+    match command {
+        Command::OfferSteps { session, .. }
+        | Command::ReportStep { session, .. }
+        | Command::HostShards { session, .. }
+        | Command::ShardMerged { session, .. }
+        | Command::Operations(
+            OperationCommand::Offer { session, .. } | OperationCommand::EndStep { session, .. },
+        )
+        | Command::Shards(
+            ShardCommand::HostReplicas { session, .. } | ShardCommand::Report { session, .. },
+        ) => Some(*session),
+        _ => None,
+    }
 }
 
 /// A rule that is met only if both are. Administrators count as every role.
@@ -177,8 +194,17 @@ impl State {
             Command::RevokeLease { .. } => {
                 only_if(self.ends_foreign_lease(envelope), Action::RevokeSession)
             }
+            // A report in another's name can skip a step, or finish the move of a shard.
+            _ if self.reports_for_another(envelope) => vec![Action::Operate],
             command => only_if(self.may_cut_tenure(command), Action::ForcedTransfer),
         }
+    }
+
+    /// Whether the command reports steps or shards for another user's session.
+    pub(crate) fn reports_for_another(&self, envelope: &Envelope) -> bool {
+        self.access.is_on
+            && reporting_session(&envelope.command)
+                .is_some_and(|it| self.is_of_another(&envelope.principal, it))
     }
 
     /// Whether the command revokes another user's lease.

@@ -60,6 +60,30 @@ impl State {
             .or_else(|| self.owner_of(&Name::Node(node.clone())))
     }
 
+    /// The user of an agent's session, or else the owner of its name.
+    fn user_of_agent(&self, node: &NodeName) -> Option<&Principal> {
+        let session = self
+            .trusted_agent(node)
+            .and_then(|it| self.session(it.session));
+        session
+            .map(|it| &it.principal)
+            .or_else(|| self.owner_of(&Name::Agent(node.clone())))
+    }
+
+    /// Whether a node's agent has the role for the groups with this prefix.
+    #[must_use]
+    pub fn may_agent_serve(&self, node: &NodeName, on: &str) -> bool {
+        (self.user_of_agent(node)).is_none_or(|it| self.may_serve(it, on))
+    }
+
+    /// Whether a node's agent belongs to another team, and so has no say in the node's elections.
+    pub(crate) fn has_foreign_agent(&self, node: &NodeName) -> bool {
+        self.access.is_on
+            && (self.user_of_agent(node))
+                .zip(self.user_of_node(node))
+                .is_some_and(|(agent, user)| agent != user && !self.are_teammates(agent, user))
+    }
+
     /// Whether a node may hold replicas of a set.
     pub(crate) fn may_host_set(&self, node: &NodeName, set: &GroupName) -> bool {
         !self.access.is_on
@@ -122,6 +146,11 @@ impl State {
                 }
             }
         }
+        for (node, _) in before.known_agents() {
+            if before.has_foreign_agent(node) != self.has_foreign_agent(node) {
+                self.reconsider_node(cx, node);
+            }
+        }
         let nodes = before.nodes().filter_map(|it| it.session);
         let agents = before.agents().map(|(_, it)| it.session);
         for session in nodes.chain(agents).filter_map(|it| before.session(it)) {
@@ -135,7 +164,7 @@ impl State {
         outcome
     }
 
-    /// How many groups a change of roles may visit.
+    /// How many groups and sessions a change of roles may visit.
     pub(crate) fn enforcing_effort(&self, command: &Command) -> usize {
         let user = match command {
             Command::Access {
@@ -153,6 +182,12 @@ impl State {
         };
         let sessions = self.nodes().filter_map(|it| self.session(it.session?));
         let concerned = sessions.filter(|it| user.is_none_or(|user| it.principal.as_str() == user));
-        1 + concerned.map(|it| self.seat_size(it.key.id)).sum::<usize>()
+        let disowned = match command {
+            Command::Access {
+                change: AccessChange::Enable { .. },
+            } => self.session_count(),
+            _ => 0,
+        };
+        1 + disowned + concerned.map(|it| self.seat_size(it.key.id)).sum::<usize>()
     }
 }

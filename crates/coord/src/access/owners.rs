@@ -168,6 +168,21 @@ impl State {
                 .is_some_and(|it| it.principal.as_str() == ANONYMOUS)
     }
 
+    /// Makes sessions ownerless if their certificate names no user. Such a client logs in with a
+    /// password once access control is on, and then adopts its session.
+    pub(super) fn disown_sessions_of_strangers(&mut self) {
+        if !self.has_planners() {
+            return;
+        }
+        let nobody = Principal::new(ANONYMOUS).expect("the name is well formed");
+        let strangers = self
+            .sessions()
+            .filter(|it| it.principal != nobody && self.auth.user(it.principal.as_str()).is_none());
+        for id in strangers.map(|it| it.key.id).collect::<Vec<_>>() {
+            self.set_session_user(id, &nobody);
+        }
+    }
+
     fn adopt_session(
         &mut self,
         cx: &mut Context<'_>,

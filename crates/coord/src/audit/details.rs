@@ -9,6 +9,7 @@ use quorate_types::{
 
 use crate::access::AccessChange;
 use crate::access::approvals::AskedChange;
+use crate::access::effects::reporting_session;
 use crate::command::Command;
 use crate::kv::{AuthChange, KeyRange};
 use crate::operations::command::OperationCommand;
@@ -179,7 +180,10 @@ impl State {
                 change: AuthChange::RevokePermission { range, .. },
                 ..
             } => of_range(range),
-            _ => Vec::new(),
+            _ => reporting_session(command).map_or_else(Vec::new, |session| {
+                let report = vec![Field::new("report", command)];
+                [self.fields_of_session(session.id), report].concat()
+            }),
         }
     }
 

@@ -115,7 +115,7 @@ impl State {
     }
 
     /// A node's agent, unless its session is revoked.
-    pub(super) fn trusted_agent(&self, node: &NodeName) -> Option<&Agent> {
+    pub(crate) fn trusted_agent(&self, node: &NodeName) -> Option<&Agent> {
         let agent = self.operations.agents.get(node)?;
         (!self.session(agent.session)?.revoked).then_some(agent)
     }

@@ -37,7 +37,8 @@ impl State {
     }
 
     fn last_health(&self, node: &NodeName) -> Option<&NodeHealth> {
-        Some(&self.operations.known_agents.get(node)?.health)
+        let known = self.operations.known_agents.get(node)?;
+        (!self.has_foreign_agent(node)).then_some(&known.health)
     }
 
     /// Whether the last health check failed, even if the agent has left since.

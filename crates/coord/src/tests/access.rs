@@ -232,6 +232,11 @@ fn only_administrators_change_roles_once_the_key_space_has_users() {
     let admin = || role(AccessRole::Admin, "");
     assert!(is_denied(&world.change("eve", grant("eve", admin()))));
     assert!(world.change(ROOT, grant("ada", admin())).is_ok());
+
+    let level = quorate_types::FeatureLevel(3);
+    world.apply(Command::RaiseFeatureLevel { level }).unwrap();
+    let locked_out = world.change(ROOT, revoke(ROOT, admin()));
+    assert_eq!(locked_out, Err(Rejection::NoAdmin));
 }
 
 #[test]

@@ -519,3 +519,63 @@ fn large_changes_count_several_times() {
     assert!((2..10).contains(&accepted), "{accepted}");
     assert!(waits(&world.by("ada", create(1))));
 }
+
+#[test]
+fn acting_for_anothers_agent_needs_the_approvals_of_operations() {
+    let mut world = governed();
+    let level = quorate_types::FeatureLevel(3);
+    world.apply(Command::RaiseFeatureLevel { level }).unwrap();
+    for change in [
+        grant("db", role(AccessRole::Node, "")),
+        require(Action::Operate, 1),
+    ] {
+        world.change("ada", change).unwrap();
+    }
+    let (ttl_ms, node) = (1_000, None);
+    world
+        .by("db", Command::OpenSession { ttl_ms, node })
+        .unwrap();
+    let offer = Command::OfferSteps {
+        session: world.state.sessions().last().unwrap().key,
+        node: node_spec("db").name,
+        labels: [].into(),
+        commands: ["run".to_owned()].into(),
+    };
+    waits(&world.by("otto", offer.clone()));
+    world.by("db", offer).unwrap();
+}
+
+#[test]
+fn a_revocation_lapses_if_another_lease_gets_its_id() {
+    let mut world = governed();
+    let level = quorate_types::FeatureLevel(3);
+    world.apply(Command::RaiseFeatureLevel { level }).unwrap();
+    let rule = require(Action::RevokeSession, 1);
+    world.change("ada", rule).unwrap();
+    let auth_revision = world.state.auth().revision();
+    let caller = |user: &str| {
+        let user = user.to_owned();
+        Some(crate::kv::KvCaller {
+            user,
+            auth_revision,
+        })
+    };
+    let grant = |user| Command::GrantLease {
+        caller: caller(user),
+        id: 7,
+        ttl_ms: MINUTE,
+    };
+    let revoke = |user| Command::RevokeLease {
+        caller: caller(user),
+        id: 7,
+    };
+    world.by("abe", grant("abe")).unwrap();
+    let change = waits(&world.by("otto", revoke("otto")));
+    world.by("abe", revoke("abe")).unwrap();
+    world.by("ada", grant("ada")).unwrap();
+    assert_eq!(
+        world.approve("amy", change),
+        Err(Rejection::UnknownChange { change })
+    );
+    assert_eq!(world.state.session_count(), 1);
+}

@@ -2,7 +2,7 @@
 
 use quorate_types::{AccessRole, FeatureLevel};
 
-use super::access::{grant, guarded, is_denied, role};
+use super::access::{enable, grant, guarded, is_denied, revoke, role};
 use super::world::*;
 use crate::{Command, NameCommand, Outcome, Rejection};
 
@@ -79,4 +79,40 @@ fn name_that_is_unused_for_a_month_is_free_again() {
     w.now = w.now.plus_ms(31 * 24 * 3_600_000);
     w.session("other");
     try_name(&mut w, "other").unwrap();
+}
+
+#[test]
+fn a_user_adopts_a_session_whose_certificate_names_no_user() {
+    let mut w = two_teams();
+    raise(&mut w);
+    w.change("ada", crate::AccessChange::Disable).unwrap();
+    let (shared, own) = (w.session("certificate"), w.session("other"));
+    w.change("ada", enable()).unwrap();
+    let adopt = |session| Command::Names(NameCommand::Adopt { session });
+    w.by("db", adopt(shared)).unwrap();
+    assert!(is_denied(&w.by("other", adopt(shared))));
+    assert!(is_denied(&w.by("db", adopt(own))));
+}
+
+#[test]
+fn an_agent_that_has_left_the_team_cannot_keep_its_node_from_leading() {
+    let mut w = two_teams();
+    raise(&mut w);
+    let orders = || role(AccessRole::Node, "orders/");
+    w.change("ada", grant("other", orders())).unwrap();
+    w.session("db");
+    let node = node_spec("db").name;
+    let offer = crate::OperationCommand::Offer {
+        session: w.session("other"),
+        node: node.clone(),
+        labels: [].into(),
+        commands: [].into(),
+        health: quorate_types::NodeHealth::Failing("sick".into()),
+        service_start: w.state.service_start(&node).unwrap(),
+        seq: 1,
+    };
+    w.by("other", Command::Operations(offer)).unwrap();
+    assert!(!w.state.can_stand_in(&node));
+    w.change("ada", revoke("other", orders())).unwrap();
+    assert!(w.state.can_stand_in(&node));
 }

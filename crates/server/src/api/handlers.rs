@@ -483,6 +483,14 @@ impl Api for ServerApi {
         self.state.forget_agent(&caller, request).await
     }
 
+    async fn list_set_agents(
+        &self,
+        caller: Caller,
+        request: api::ListSetAgents,
+    ) -> Result<api::SetAgents, ApiError> {
+        self.state.list_set_agents(&caller, request).await
+    }
+
     async fn offer_agent(
         &self,
         caller: Caller,

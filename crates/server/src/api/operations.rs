@@ -7,10 +7,11 @@ use quorate_text::Text;
 use quorate_types::{Action, NodeName, OperationNumber};
 use quorate_wire::api::{
     AgentDetail, AgentOrder, AgentOrders, AgentView, ApiError, ApiErrorKind, Caller,
-    CancelOperation, Done, EndStep, ExcludeNode, ForgetAgent, Freshness, ListOperations, Mutation,
-    OfferAgent, OfferSteps, OperationDetail, OperationDetails, OperationList, OperationStarted,
-    OperationStatus, OperationView, ReportStep, StartOperation, StartPacedOperation,
-    SteerOperation, StepDetail, StepOrders, StepStatus, StepView, TakeSteps,
+    CancelOperation, Done, EndStep, ExcludeNode, ForgetAgent, Freshness, ListOperations,
+    ListSetAgents, Mutation, OfferAgent, OfferSteps, OperationDetail, OperationDetails,
+    OperationList, OperationStarted, OperationStatus, OperationView, ReportStep, SetAgents,
+    StartOperation, StartPacedOperation, SteerOperation, StepDetail, StepOrders, StepStatus,
+    StepView, TakeSteps,
 };
 
 use super::{ApiState, refusal, unexpected};
@@ -251,6 +252,23 @@ impl ApiState {
     ) -> Result<Done, ApiError> {
         let command = Command::Operations(OperationCommand::Exclude(request.number, request.node));
         self.done(caller, request.mutation, command).await
+    }
+
+    pub(super) async fn list_set_agents(
+        &self,
+        caller: &Caller,
+        request: ListSetAgents,
+    ) -> Result<SetAgents, ApiError> {
+        let (prefix, suffix) = (format!("{}/", request.set), format!(".{}", request.set));
+        let version = self
+            .read(caller, Freshness::default(), Action::View, Some(&prefix))
+            .await?;
+        let mut agents = agent_details(&version.state);
+        agents.retain(|it| {
+            let node = &it.view.node;
+            node.as_str().ends_with(&suffix) && version.state.may_agent_serve(node, &prefix)
+        });
+        Ok(SetAgents::new(agents))
     }
 
     pub(super) async fn forget_agent(

@@ -1,7 +1,7 @@
 //! Pacing, health and details of operations. These types can grow.
 
 use quorate_types::{
-    FeatureLevel, FencingToken, NodeHealth, NodeName, OperationNumber, OperationPacing,
+    FeatureLevel, FencingToken, GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing,
     OperationPlan, Revision, SessionKey, StepOrder, StepReport,
 };
 use serde::Serialize;
@@ -127,6 +127,22 @@ extensible! {
         agents: Vec<AgentDetail>,
         /// Below 3, the servers keep no details.
         feature_level: FeatureLevel,
+    }
+}
+
+extensible! {
+    /// Asks for the agents of a managed database.
+    ListSetAgents {
+        /// The database's set.
+        set: GroupName,
+    }
+}
+
+extensible! {
+    /// The agents of a managed database.
+    SetAgents {
+        /// The nodes that have or had an agent.
+        agents: Vec<AgentDetail>,
     }
 }
 

@@ -10,10 +10,13 @@ use super::operation::{
     agent, agent_to, order, order_to, plan, plan_to, step_view, step_view_to, view, view_to,
 };
 use super::tenure::{session, session_to};
-use super::{Decoded, all, both_ways, missing, mutation, mutation_to, node_name, required};
+use super::{
+    Decoded, all, both_ways, group_name, missing, mutation, mutation_to, node_name, required,
+};
 use crate::api::{
     AgentDetail, AgentOrder, AgentOrders, ApiError, CancelOperation, EndStep, ExcludeNode,
-    ForgetAgent, OfferAgent, OperationDetail, OperationDetails, StartPacedOperation, StepDetail,
+    ForgetAgent, ListSetAgents, OfferAgent, OperationDetail, OperationDetails, SetAgents,
+    StartPacedOperation, StepDetail,
 };
 use crate::proto;
 
@@ -266,6 +269,22 @@ both_ways!(
         health: health_to(it.health),
         has_session: it.has_session,
         unavailable: it.unavailable.unwrap_or_default()
+    }
+);
+
+both_ways!(
+    ListSetAgents,
+    ListSetAgentsRequest,
+    |it| Self::new(group_name(&it.set)?),
+    |it| Self { set: it.set.into() }
+);
+
+both_ways!(
+    SetAgents,
+    ListSetAgentsReply,
+    |it| Self::new(all(it.agents, TryInto::try_into)?),
+    |it| Self {
+        agents: it.agents.into_iter().map(Into::into).collect()
     }
 );
 

@@ -2994,6 +2994,16 @@ pub struct ForgetAgentRequest {
     #[prost(string, tag = "2")]
     pub node: ::prost::alloc::string::String,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListSetAgentsRequest {
+    #[prost(string, tag = "1")]
+    pub set: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListSetAgentsReply {
+    #[prost(message, repeated, tag = "1")]
+    pub agents: ::prost::alloc::vec::Vec<AgentDetail>,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct OfferAgentRequest {
     #[prost(message, optional, tag = "1")]
@@ -4591,6 +4601,31 @@ pub mod quorate_client {
                 .insert(GrpcMethod::new("quorate.v1.Quorate", "ForgetAgent"));
             self.inner.unary(req, path, codec).await
         }
+        /// The known agents of a managed database, named NODE.SET. It takes only the right to view the set.
+        pub async fn list_set_agents(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListSetAgentsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListSetAgentsReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.Quorate/ListSetAgents",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.Quorate", "ListSetAgents"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Offers to run steps on a node, with the node's health. Call it again when either changes.
         pub async fn offer_agent(
             &mut self,
@@ -5058,6 +5093,14 @@ pub mod quorate_server {
             &self,
             request: tonic::Request<super::ForgetAgentRequest>,
         ) -> std::result::Result<tonic::Response<super::MutationReply>, tonic::Status>;
+        /// The known agents of a managed database, named NODE.SET. It takes only the right to view the set.
+        async fn list_set_agents(
+            &self,
+            request: tonic::Request<super::ListSetAgentsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListSetAgentsReply>,
+            tonic::Status,
+        >;
         /// Offers to run steps on a node, with the node's health. Call it again when either changes.
         async fn offer_agent(
             &self,
@@ -7855,6 +7898,51 @@ pub mod quorate_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ForgetAgentSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.Quorate/ListSetAgents" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListSetAgentsSvc<T: Quorate>(pub Arc<T>);
+                    impl<
+                        T: Quorate,
+                    > tonic::server::UnaryService<super::ListSetAgentsRequest>
+                    for ListSetAgentsSvc<T> {
+                        type Response = super::ListSetAgentsReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListSetAgentsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorate>::list_set_agents(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListSetAgentsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -143,7 +143,9 @@ pub(super) async fn show(
     if !newest.values().any(is_open) && context.format() == Format::Table {
         output::line(match about {
             Some(Subject::Node(_)) => "it led nothing then",
-            Some(_) if newest.is_empty() => "nobody led it then, or there was no such group",
+            Some(_) if newest.is_empty() => {
+                "nobody led it then, or there was no such group (a set's groups are named like SET/0000)"
+            }
             Some(_) => "nobody led it then",
             None => "no group was led then",
         })?;

@@ -117,7 +117,7 @@ impl StatusArgs {
             .find(|it| it.serving.is_some())
             .cloned();
         let end = primary.as_ref().and_then(|it| it.position);
-        let agents = client.describe_operations(None).await?.agents;
+        let agents = set.agents(&client).await?;
         let rows = nodes
             .into_iter()
             .zip(answers)
