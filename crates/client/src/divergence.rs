@@ -82,7 +82,7 @@ pub trait Target {
 
     /// For a database that can lose the ledger and keep the data, as by eviction: creates the ledger
     /// if it is missing, and returns a replicated id that changes whenever it is created anew. An
-    /// interrupted merge goes on only with the same id.
+    /// interrupted merge goes on only with the same id. `apply` must fail once the id has changed.
     fn ledger_id(&mut self) -> impl Future<Output = io::Result<String>> {
         async { Ok(String::new()) }
     }

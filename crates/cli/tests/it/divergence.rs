@@ -613,3 +613,26 @@ fn an_interrupted_merge_does_not_go_on_without_its_ledger() {
     assert_eq!(commands(&set, new, "get n:a"), applied);
     divergence(&set, &["discard", "1"]).ok();
 }
+
+#[test]
+fn a_transaction_is_held_if_its_key_is_about_to_expire() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let (old, new) = diverge(
+        &mut set,
+        "multi; set user:quota 10 ex 20; decrby user:quota 3; exec",
+    );
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    set.wait_well();
+    let write: Value = divergence(&set, &["export", "1"]).ok().parse().unwrap();
+    let at_ms = write["changes"][0]["expires_at_ms"].as_u64().unwrap();
+    let soon = std::time::UNIX_EPOCH + std::time::Duration::from_millis(at_ms - 990);
+    eventually("the last second", || soon.elapsed().ok());
+    divergence(&set, &["merge", "1"]).ok();
+    let held = divergence(&set, &["export", "1", "--held"]).ok();
+    assert!(held.contains("expired"), "{held}");
+    assert_eq!(commands(&set, new, "exists user:quota"), "0");
+}

@@ -23,7 +23,10 @@ local function parse_edit(at)
     max = tonumber(ARGV[at + 4]), assumed = tonumber(ARGV[at + 5]), key = key, first = at + 8, last = last,
     id = ARGV[at + 1] .. ' ' .. key, expires = ARGV[at + 6],
   }
-  if edit.expires == 'unchanged' then edit.needs_unchanged, edit.expires = true, '' end
+  -- The prefix marks the rule `unchanged`, whose repeated commands set the time themselves.
+  if edit.expires:sub(1, 1) == 'u' then
+    edit.needs_unchanged, edit.ends_at, edit.expires = true, tonumber(edit.expires:sub(2)), ''
+  end
   if name == 'HSET' or name == 'HINCRBY' then
     edit.field, edit.reader = ARGV[at + 10], 'HGET'
   elseif name == 'ZADD' or name == 'ZINCRBY' then
@@ -137,6 +140,16 @@ local function scans_too_much(edits)
   return items > SCANNED_MAX
 end
 
+-- A time in the past would delete the key amid its commands, and the next would create it anew.
+local function expires_too_soon(edits)
+  for _, edit in ipairs(edits) do
+    if edit.ends_at then
+      local now = call('TIME')
+      if edit.ends_at <= (now[1] + 1) * 1000 + now[2] / 1000 then return 'its key has expired, or is about to' end
+    end
+  end
+end
+
 local function decide(edits, held)
   local numbers, loses, is_outbid, has_other_rule = {}, true, false, false
   for _, edit in ipairs(edits) do
@@ -159,7 +172,7 @@ local function decide(edits, held)
       return ('h%.16g would be above the maximum %.16g'):format(number, edit.max)
     end
   end
-  local reason = check and run_check(edits)
+  local reason = check and run_check(edits) or expires_too_soon(edits)
   return reason and 'h' .. reason or 'm'
 end
 
@@ -236,7 +249,13 @@ local function has_just_expired(edit)
   return call('EXISTS', edit.key) == 0 and call('DBSIZE') < keys
 end
 
-local writes, held, at = {}, {}, 2
+-- Without its ledger, a merge that begins again would apply writes twice.
+for ledger, id in ARGV[2]:gmatch('(%S+)=(%S*)') do
+  select_db('0')
+  if call('HGET', ledger, '0') ~= id then return redis.error_reply('ERR the ledger is gone') end
+end
+
+local writes, held, at = {}, {}, 3
 while ARGV[at] do
   local edits, next_at = { at = at }, at + 4
   for n = 1, tonumber(ARGV[at + 3]) do

@@ -48,6 +48,8 @@ pub(in crate::database) struct RedisTarget {
     unchecked_bytes: usize,
     /// The keys that a dry run would have written.
     previewed: KeyFilter,
+    /// `KEY=ID` for each ledger, which the script compares. Empty unless the order is a merge.
+    ledger_ids: String,
 }
 
 /// Trying again does not help against a missing right or a mistake in the check.
@@ -107,7 +109,7 @@ impl Service for RedisService {
         // The check comes first, so that errors have its own line numbers.
         let script = match self.config.read_check()? {
             Some(check) => {
-                format!("local function check(changes, redis, server, _G) {check}\nend\n{SCRIPT}")
+                format!("local check = function(changes, redis, server, _G) {check}\nend\n{SCRIPT}")
             }
             None => format!("local check\n{SCRIPT}"),
         };
@@ -128,6 +130,7 @@ impl Service for RedisService {
             published: self.published.clone(),
             unchecked_bytes: MEMORY_CHECK_BYTES,
             previewed: KeyFilter::default(),
+            ledger_ids: String::new(),
         })
     }
 }
@@ -144,11 +147,10 @@ fn push_edit(words: &mut Vec<Vec<u8>>, edit: &Edit, previewed: &KeyFilter) {
         (Strategy::Union, _) => "union",
         _ => "repeat",
     };
-    // Under `unchanged`, the repeated commands set the time themselves.
-    let expires = match edit.merge {
-        Strategy::Unchanged => "unchanged".into(),
-        _ => (change.expires_at_ms.map(|it| it.to_string())).unwrap_or_default(),
-    };
+    let mut expires = (change.expires_at_ms.map(|it| it.to_string())).unwrap_or_default();
+    if edit.merge == Strategy::Unchanged {
+        expires.insert(0, 'u');
+    }
     // Any number tells the script that the key would exist.
     let would_exist = change.effect == Effect::Expire && previewed.contains(change);
     let assumed = edit.assumed.or(would_exist.then_some(0.0));
@@ -323,7 +325,8 @@ impl RedisTarget {
 
     fn call_of(&self, steps: &[Step]) -> Vec<Vec<u8>> {
         let mode = if self.scope.is_dry_run { "dry" } else { "real" };
-        let mut words = Vec::from(["EVALSHA", &self.script, "0", mode].map(Vec::from));
+        let mut words =
+            Vec::from(["EVALSHA", &self.script, "0", mode, &self.ledger_ids].map(Vec::from));
         for step in steps {
             let edits = step.edits();
             let conflict = edits
@@ -401,10 +404,12 @@ impl Target for RedisTarget {
             );
             pipeline.push(&["HSETNX", &key, "0", &new]);
             pipeline.push(&["HGET", &key, "0"]);
-            ids.push(text_of(&run(&mut self.connection, pipeline).await?));
+            let id = text_of(&run(&mut self.connection, pipeline).await?);
+            ids.push(format!("{key}={id}"));
         }
         self.replicated().await?;
-        Ok(ids.join(" "))
+        self.ledger_ids = ids.join(" ");
+        Ok(self.ledger_ids.clone())
     }
 
     /// Asks the members' agents, because `WAIT` also counts replicas outside the set.
