@@ -169,7 +169,12 @@ pub(crate) fn routes(api: &Arc<ApiState>) -> Router {
         .with_state((Arc::clone(api), Arc::default()))
 }
 
-async fn answer(api: Arc<ApiState>, cache: &Arc<Cache>, principal: Principal, uri: Uri) -> Answer {
+async fn answer(
+    api: Arc<ApiState>,
+    cache: &Arc<Cache>,
+    principal: Principal,
+    uri: Uri,
+) -> Result<String, ApiError> {
     crate::witness::refusal(&api).map_or(Ok(()), Err)?;
     // Until then its rights are those of its snapshot, which may be from before access control.
     api.contact.caught_up().await?;
@@ -219,9 +224,7 @@ async fn answer(api: Arc<ApiState>, cache: &Arc<Cache>, principal: Principal, ur
         ask.api.metrics.console_seconds.record(began.elapsed());
         Ok(answer)
     };
-    let (mut answer, age) = cache.answer(key, compute).await?;
-    answer["meta"]["age_ms"] = json!(age.as_millis() as u64);
-    Ok(answer)
+    cache.answer(key, compute).await
 }
 
 async fn serve(
@@ -230,11 +233,12 @@ async fn serve(
     uri: Uri,
 ) -> Response {
     let headers = [
+        (header::CONTENT_TYPE, "application/json"),
         (header::CACHE_CONTROL, "no-store"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
     let error = match answer(api, &cache, principal, uri).await {
-        Ok(answer) => return (headers, Json(answer)).into_response(),
+        Ok(answer) => return (headers, answer).into_response(),
         Err(error) => error,
     };
     let status = match error.kind {

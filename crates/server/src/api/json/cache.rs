@@ -2,13 +2,14 @@
 //! expensive one is reused in proportion to its cost.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use rustix::time::{ClockId, clock_gettime};
 use serde_json::Value;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::Semaphore;
 
 use super::Answer;
 
@@ -20,6 +21,16 @@ const EXPENSIVE: Duration = Duration::from_millis(10);
 const REUSE_FACTOR: u32 = 200;
 const REUSE_MAX: Duration = Duration::from_secs(30);
 const ANSWERS_MAX: usize = 32;
+
+/// Only its blocking threads are used. They cannot raise their priority again, so they must not be
+/// those of the server's runtime.
+static POOL: LazyLock<Runtime> = LazyLock::new(|| {
+    Builder::new_current_thread()
+        .thread_name("quorate-console")
+        .on_thread_start(|| _ = rustix::process::nice(NICENESS))
+        .build()
+        .expect("a runtime without I/O needs no resources")
+});
 
 struct Kept {
     answer: Value,
@@ -48,6 +59,15 @@ fn busy<E>(_: E) -> ApiError {
     )
 }
 
+fn thread_time() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
+}
+
+fn render(mut answer: Value, made_at: Instant) -> String {
+    answer["meta"]["age_ms"] = (made_at.elapsed().as_millis() as u64).into();
+    answer.to_string()
+}
+
 impl Cache {
     fn kept(&self) -> MutexGuard<'_, BTreeMap<String, Kept>> {
         let mut kept = self.kept.lock().expect("no holder of this lock panics");
@@ -55,15 +75,13 @@ impl Cache {
         kept
     }
 
-    fn find(&self, key: &str) -> Option<(Value, Duration)> {
+    fn find(&self, key: &str) -> Option<String> {
         self.kept()
             .get(key)
-            .map(|it| (it.answer.clone(), it.made_at.elapsed()))
+            .map(|it| render(it.answer.clone(), it.made_at))
     }
 
-    /// Call it on the thread that has computed the answer.
-    fn keep_if_expensive(&self, key: String, answer: &Value, made_at: Instant) {
-        let cost = Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
+    fn keep_if_expensive(&self, key: String, answer: &Value, made_at: Instant, cost: Duration) {
         if cost >= EXPENSIVE && self.kept().len() < ANSWERS_MAX {
             let kept = Kept {
                 answer: answer.clone(),
@@ -74,12 +92,12 @@ impl Cache {
         }
     }
 
-    /// An answer, and its age. `key` must have all that it depends on, beside the state.
+    /// An answer as JSON, with its age. `key` must have all that it depends on, beside the state.
     pub(super) async fn answer(
         self: &Arc<Self>,
         key: String,
         compute: impl AsyncFnOnce() -> Answer + Send + 'static,
-    ) -> Result<(Value, Duration), ApiError> {
+    ) -> Result<String, ApiError> {
         if let Some(found) = self.find(&key) {
             return Ok(found);
         }
@@ -89,21 +107,13 @@ impl Cache {
         if let Some(found) = self.find(&key) {
             return Ok(found);
         }
-        let ((sender, receiver), cache) = (oneshot::channel(), Arc::clone(self));
-        let (runtime, made_at) = (tokio::runtime::Handle::current(), Instant::now());
-        // A thread cannot raise its priority again, so it must not be one of a shared pool.
+        let (cache, runtime, made_at) = (Arc::clone(self), Handle::current(), Instant::now());
         let work = move || {
-            let _ = rustix::process::nice(NICENESS);
-            let answer = runtime.block_on(compute());
-            if let Ok(answer) = &answer {
-                cache.keep_if_expensive(key, answer, made_at);
-            }
-            drop((sender.send(answer), turn));
+            let (_turn, before) = (turn, thread_time());
+            let answer = runtime.block_on(compute())?;
+            cache.keep_if_expensive(key, &answer, made_at, thread_time().saturating_sub(before));
+            Ok(render(answer, made_at))
         };
-        std::thread::Builder::new()
-            .name("quorate-console".into())
-            .spawn(work)
-            .map_err(busy)?;
-        Ok((receiver.await.map_err(busy)??, made_at.elapsed()))
+        POOL.spawn_blocking(work).await.map_err(busy)?
     }
 }

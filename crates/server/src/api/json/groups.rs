@@ -13,6 +13,18 @@ pub(super) fn is_led(phase: Phase) -> bool {
     matches!(phase, Phase::Active | Phase::Draining)
 }
 
+/// Interrupts a search about every 0.1 ms. Otherwise the kernel lets even a thread of low priority
+/// finish its time slice, while keep-alives wait.
+fn with_pauses<T>(groups: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+    const GROUPS_BETWEEN_PAUSES: usize = 2_500;
+    (1..).zip(groups).map(|(count, group)| {
+        if count % GROUPS_BETWEEN_PAUSES == 0 {
+            std::thread::sleep(std::time::Duration::from_micros(50));
+        }
+        group
+    })
+}
+
 fn row(group: &Group) -> Value {
     let state = convert::group_state(group);
     json!({
@@ -55,14 +67,14 @@ impl Ask {
                 .and_then(|it| it.node.as_ref())
                 .is_some_and(|it| it.as_str() == query.node)
         };
-        let found = prefixes
+        let all = prefixes
             .iter()
-            .flat_map(|it| state.groups_after(it, after.as_ref()))
-            .filter(|it| {
-                !(query.troubled && is_led(it.phase))
-                    && (query.node.is_empty() || is_of_node(it))
-                    && it.key.name.as_str().contains(&query.q)
-            });
+            .flat_map(|it| state.groups_after(it, after.as_ref()));
+        let found = with_pauses(all).filter(|it| {
+            !(query.troubled && is_led(it.phase))
+                && (query.node.is_empty() || is_of_node(it))
+                && it.key.name.as_str().contains(&query.q)
+        });
         Ok(self.page(found.map(|it| (&it.key.name, row(it)))))
     }
 
