@@ -57,6 +57,7 @@ const ANSWER_BYTES_MAX: usize = 1024 * 1024 * 1024;
 #[derive(Clone)]
 pub struct Kv {
     client: Client,
+    has_ownerless_leases: bool,
 }
 
 impl Client {
@@ -65,6 +66,7 @@ impl Client {
     pub fn kv(&self) -> Kv {
         Kv {
             client: self.clone(),
+            has_ownerless_leases: false,
         }
     }
 }
@@ -85,6 +87,17 @@ impl Kv {
     pub fn with_user(self, name: impl Into<String>, password: impl Into<String>) -> Self {
         Self {
             client: self.client.with_user(name, password),
+            ..self
+        }
+    }
+
+    /// Grants and renews leases without becoming their owner, as an import must. Under access
+    /// control, such a lease belongs to the first user who renews it in the usual way.
+    #[must_use]
+    pub fn with_ownerless_leases(self) -> Self {
+        Self {
+            has_ownerless_leases: true,
+            ..self
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_client::api::GroupDetail;
 use quorate_client::{
     ApiErrorKind, Client, Error, ErrorKind, GroupName, ReplicaReport, Session, SessionEvent,
-    SessionOptions,
+    SessionOptions, boot_time,
 };
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -21,6 +21,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) enum Input {
     Opened(Session),
     Event(SessionEvent),
+    /// The agent's user may not host the set. Another role may still let it read the group.
+    Denied,
 }
 
 /// One session. Dropping this does not close it: closing ends the tenure, and a runner that has
@@ -81,8 +83,17 @@ async fn host(
     to_runner: mpsc::UnboundedSender<Input>,
 ) {
     let mut warned = None;
+    let note_denial = |error: &Error| {
+        if error.api_kind() == Some(ApiErrorKind::PermissionDenied) {
+            let _ = to_runner.send(Input::Denied);
+        }
+    };
     let (session, mut events) = loop {
-        match client.open_session(options.clone()).await {
+        match client
+            .open_session(options.clone())
+            .await
+            .inspect_err(note_denial)
+        {
             Ok(both) => break both,
             Err(error) => warn(set, &error, &mut warned),
         }
@@ -97,6 +108,7 @@ async fn host(
     };
     let report = async {
         while let Err(error) = session.host_replicas(set, Vec::new()).await {
+            note_denial(&error);
             warn(set, &error, &mut warned);
             sleep(GROUP_INTERVAL).await;
         }
@@ -118,7 +130,20 @@ async fn host(
         }
         std::future::pending::<()>().await;
     };
+    // A session that is denied keeps trying in silence, as if the servers were away. An empty
+    // report changes nothing, and tells the two apart.
+    let probe = async {
+        loop {
+            sleep(GROUP_INTERVAL).await;
+            if session.valid_until() < Some(boot_time())
+                && let Err(error) = session.report_replicas(&[]).await
+            {
+                note_denial(&error);
+            }
+        }
+    };
     tokio::select! {
+        () = probe => {}
         () = forward => {}
         () = report => {}
     }

@@ -321,12 +321,14 @@ impl Runner {
             }
             // A new password ends no session, and must not stop the database.
             GroupAnswer::LoginFailed if !self.backbone.was_session_ended => {}
-            // Replicas that are denied too would go on backing this primary.
-            GroupAnswer::Denied | GroupAnswer::LoginFailed => {
-                if let Some(serving) = self.manager.view(boot_time()).own.serving {
-                    self.manager.on_ended(boot_time(), serving.token);
-                }
-            }
+            GroupAnswer::Denied | GroupAnswer::LoginFailed => self.on_denied(),
+        }
+    }
+
+    /// Replicas that are denied too would go on backing this primary.
+    fn on_denied(&mut self) {
+        if let Some(serving) = self.manager.view(boot_time()).own.serving {
+            self.manager.on_ended(boot_time(), serving.token);
         }
     }
 
@@ -381,6 +383,7 @@ impl Runner {
         match input {
             Some(Input::Opened(session)) => self.backbone.session = Some(session),
             Some(Input::Event(event)) => self.on_event(event),
+            Some(Input::Denied) => self.on_denied(),
             None => {
                 log(&format!("{}: the session was lost", self.handle.set));
                 self.manager.on_session_lost(boot_time());

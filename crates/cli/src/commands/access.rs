@@ -184,6 +184,9 @@ impl AccessArgs {
                     Some(rule) => format!("{action} needs {}", needed(&rule)),
                     None => format!("{action} needs no approval"),
                 };
+                if rule.is_some() && client.list_access().await.is_ok_and(|it| !it.enabled) {
+                    output::note("note: the rule counts only after `quorate access enable`");
+                }
                 context.done(&done, &said)
             }
             Verb::Enable { careful } => {

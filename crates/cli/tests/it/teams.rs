@@ -393,3 +393,48 @@ fn a_restarted_server_serves_no_stranger_by_the_rights_of_its_snapshot() {
     assert_eq!(&status, b"HTTP/1.1 503");
     assert!(get(&endpoint, "/.well-known/jwks.json").contains("has not caught up"));
 }
+
+#[test]
+fn a_redis_primary_stops_if_its_agents_may_only_view_the_set() {
+    if !crate::redis_set::has_redis() {
+        return;
+    }
+    let mut set = crate::redis_set::Set::prepare(3);
+    set.environment = vec![("QUORATE_USER", "db"), ("QUORATE_PASSWORD", "pw")];
+    for (user, role) in [("ada", "admin"), ("db", "viewer")] {
+        fed(
+            &mut set.cluster.quorate(&["access", "add-user", user]),
+            "pw",
+        )
+        .ok();
+        set.cluster.run(&["access", "grant", user, role]).ok();
+    }
+    set.create();
+    let primary = set.wait_well();
+    set.cluster.run(&["access", "enable"]).ok();
+    eventually("the primary is parked", || {
+        set.redis(primary, &["role"])
+            .starts_with("slave")
+            .then_some(())
+    });
+}
+
+#[test]
+fn an_imported_lease_belongs_to_the_first_client_that_renews_it() {
+    let (source, teams) = (Cluster::start_with(&[]), Teams::start());
+    let granted = source.run(&["lease", "grant", "10m"]).ok();
+    let lease = granted.split_whitespace().nth(2).unwrap();
+    teams.run("ada", "access enable").ok();
+    run(quorate()
+        .args("import etcd --cut-over --quiet 500ms --to-user ada --to-password pw".split(' '))
+        .args(["--from", &source.endpoints().join(",")])
+        .args(["--to", &teams.0.endpoints().join(",")]))
+    .ok();
+    let renew = format!("lease keep-alive --once {lease}");
+    // Each renewal proposes its user as the owner, and the first proposal wins.
+    teams.run("db", &renew).ok();
+    teams.run("ada", "kv put later 1").ok();
+    eventually("others are denied", || {
+        (teams.run("cron", &renew).code != 0).then_some(())
+    });
+}

@@ -22,6 +22,7 @@ const RENEW_ATTEMPT: Duration = Duration::from_millis(700);
 
 /// Metadata of a read: the oldest revision that it accepts. Only Quorate's servers know it.
 const MIN_REVISION_KEY: &str = "quorate-min-revision";
+const OWNERLESS_KEY: &str = "quorate-ownerless-leases";
 
 /// What a request carries beside its message.
 #[derive(Clone, Debug)]
@@ -29,6 +30,7 @@ pub(super) struct Meta {
     timeout: Duration,
     min_revision: u64,
     token: Option<String>,
+    has_ownerless_leases: bool,
 }
 
 impl Meta {
@@ -38,6 +40,11 @@ impl Meta {
         if self.min_revision > 0 {
             let value = MetadataValue::from(self.min_revision);
             request.metadata_mut().insert(MIN_REVISION_KEY, value);
+        }
+        if self.has_ownerless_leases {
+            request
+                .metadata_mut()
+                .insert(OWNERLESS_KEY, MetadataValue::from(1));
         }
         if let Some(token) = self.token.as_ref().and_then(|token| token.parse().ok()) {
             request.metadata_mut().insert("token", token);
@@ -124,6 +131,7 @@ impl Kv {
                     timeout,
                     min_revision,
                     token,
+                    has_ownerless_leases: self.has_ownerless_leases,
                 };
                 let answer = tokio::time::timeout(timeout, call(api.channel(), meta)).await;
                 match answer {

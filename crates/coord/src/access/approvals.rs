@@ -347,11 +347,15 @@ impl State {
         if self.is_admin(user) || grants.any(may) {
             return Ok(());
         }
+        // The name may be another team's.
+        let may_name = |it: &&str| {
+            it.is_empty() || !self.has_planners() || self.allow(user, Action::View, on).is_ok()
+        };
         Err(Rejection::Denied {
             caller: user.clone(),
             action: Action::Approve,
             role: waiting.rule.from,
-            on: on.map(str::to_owned),
+            on: on.filter(may_name).map(str::to_owned),
         })
     }
 

@@ -60,6 +60,24 @@ impl State {
         Ok(())
     }
 
+    /// Renewing a lease takes the right to write all its keys. So attaching a key that its owner
+    /// may not write would end it, without the right or the approvals for that.
+    fn check_lease_owners(&self, caller: &KvCaller, op: &KvOp) -> Result<(), kv::AuthError> {
+        match op {
+            KvOp::Txn(txn) => (txn.success.iter().chain(&txn.failure))
+                .try_for_each(|it| self.check_lease_owners(caller, it)),
+            KvOp::Put(put) => {
+                let lease = self.session(SessionId(put.lease.cast_unsigned()));
+                let owner = lease
+                    .filter(|it| it.node.is_none())
+                    .map(|it| it.principal.as_str());
+                let other = owner.filter(|it| *it != caller.user && self.auth.user(it).is_some());
+                other.map_or(Ok(()), |it| self.auth.check_writer(it, &put.key))
+            }
+            KvOp::Range(_) | KvOp::DeleteRange(_) => Ok(()),
+        }
+    }
+
     pub(crate) fn execute_kv(
         &mut self,
         request: &RequestKey,
@@ -87,6 +105,9 @@ impl State {
         }
         self.auth.check_op(caller, op, &self.kv.lease_lookup())?;
         kv::check(op, TXN_OPS_MAX)?;
+        if let Some(caller) = caller.filter(|_| self.is_guarded() && self.has_planners()) {
+            self.check_lease_owners(caller, op)?;
+        }
         let sessions = self.sessions.all();
         let lives = |lease: u64| {
             sessions

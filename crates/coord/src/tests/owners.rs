@@ -116,3 +116,48 @@ fn an_agent_that_has_left_the_team_cannot_keep_its_node_from_leading() {
     w.change("ada", revoke("other", orders())).unwrap();
     assert!(w.state.can_stand_in(&node));
 }
+
+#[test]
+fn nobody_attaches_a_key_to_a_lease_whose_owner_could_not_renew_it_then() {
+    use crate::kv::{KvCaller, KvOp, Put, Txn};
+    let mut w = two_teams();
+    raise(&mut w);
+    let auth_revision = w.state.auth().revision();
+    let caller = |user: &str| {
+        Some(KvCaller {
+            user: user.to_owned(),
+            auth_revision,
+        })
+    };
+    for (id, owner, is_allowed) in [(7, "db", false), (8, "root", true), (9, "ada", true)] {
+        w.by(
+            owner,
+            Command::GrantLease {
+                caller: caller(owner),
+                id,
+                ttl_ms: 5_000,
+            },
+        )
+        .unwrap();
+        let put = KvOp::Put(Put {
+            key: b"note".as_slice().into(),
+            lease: id.cast_signed(),
+            ..Put::default()
+        });
+        let nested = KvOp::Txn(Txn {
+            compare: Vec::new(),
+            success: vec![put.clone()],
+            failure: Vec::new(),
+        });
+        for op in [put, nested] {
+            let outcome = w.by(
+                "ada",
+                Command::Kv {
+                    caller: caller("ada"),
+                    op,
+                },
+            );
+            assert_eq!(outcome.is_ok(), is_allowed, "{outcome:?}");
+        }
+    }
+}

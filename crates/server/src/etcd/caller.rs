@@ -20,6 +20,8 @@ use crate::api::ApiState;
 
 /// Metadata field: a read waits until this server has this key-value revision.
 const MIN_REVISION: &str = "quorate-min-revision";
+/// Metadata field: the caller does not become the owner of the leases that it grants or renews.
+const OWNERLESS: &str = "quorate-ownerless-leases";
 /// How long a call waits for this server to have applied what its token needs.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -100,6 +102,7 @@ pub(crate) struct Caller {
     pub(crate) user: Option<KvCaller>,
     /// Reads wait for this key-value revision.
     pub(crate) min_revision: u64,
+    pub(crate) has_ownerless_leases: bool,
     credential: Credential,
 }
 
@@ -113,6 +116,7 @@ impl Caller {
                 auth_revision: u64::MAX,
             }),
             min_revision: 0,
+            has_ownerless_leases: false,
             credential: Credential::Own,
         }
     }
@@ -166,6 +170,7 @@ impl Etcd {
         let version = self.api.publisher.version();
         let user = credential.user(version.state.auth());
         Ok(Caller {
+            has_ownerless_leases: request.metadata().contains_key(OWNERLESS),
             principal,
             user: user.map_err(|error| errors::of_auth(&error))?,
             min_revision,

@@ -110,7 +110,9 @@ impl Etcd {
             let Some(session) = self.session(caller, id).await? else {
                 return Ok(Some(0));
             };
-            if self.api.publisher.version().state.is_ownerless(session) {
+            if !caller.has_ownerless_leases
+                && self.api.publisher.version().state.is_ownerless(session)
+            {
                 let (api, user) = (self.api.clone(), caller.principal.clone());
                 let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
                 // The keep-alive does not wait for the log. If this fails, the next one tries again.
@@ -153,7 +155,11 @@ impl Lease for Etcd {
         &self,
         request: Request<pb::LeaseGrantRequest>,
     ) -> Result<Response<pb::LeaseGrantResponse>, Status> {
-        let caller = self.caller(&request)?;
+        let mut caller = self.caller(&request)?;
+        if caller.has_ownerless_leases {
+            // Rights and rate limits go by `user`.
+            caller.principal = crate::tls::anonymous();
+        }
         let pb::LeaseGrantRequest { ttl, id } = request.into_inner();
         self.check_quota(&caller, super::quota::OF_LEASE).await?;
         if ttl > TTL_SECONDS_MAX {

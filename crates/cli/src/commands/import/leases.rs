@@ -42,7 +42,7 @@ impl Leases {
     pub(super) fn new(from: Kv, to: Kv) -> Self {
         Self {
             from,
-            to,
+            to: to.with_ownerless_leases(),
             known: Arc::default(),
             lost: Arc::default(),
             granted: Arc::default(),

@@ -165,6 +165,15 @@ impl AuthStore {
         Ok(())
     }
 
+    /// Whether a user who is not the caller may write a key.
+    pub(crate) fn check_writer(&self, user: &str, key: &Blob) -> Result<(), AuthError> {
+        let user = KvCaller {
+            user: user.to_owned(),
+            auth_revision: self.revision(),
+        };
+        self.check(Some(&user), &point(key.clone()), Right::Write)
+    }
+
     fn check_keys(
         &self,
         caller: Option<&KvCaller>,
