@@ -346,8 +346,10 @@ pub(crate) async fn serve_steps(
             }
             // Exiting would stop the primary too, whose session may outlast a changed password.
             Err(error) if was_accepted && first.database.is_some() => {
+                let cause = std::error::Error::source(&error).map(|it| format!(": {it}"));
+                let cause = cause.unwrap_or_default();
                 log(&format!(
-                    "warning: {error}; correct that, and restart this agent"
+                    "warning: {error}{cause}; correct that, and restart this agent"
                 ));
                 pause = REFUSED_INTERVAL;
             }

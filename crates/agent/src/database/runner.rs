@@ -60,8 +60,6 @@ struct Backbone {
     /// The session's last tenure as the leader.
     leadership: Option<Leadership>,
     has_group: bool,
-    /// Whether the servers have ended the session of a tenure since the group was last read.
-    was_session_ended: bool,
     is_paused: bool,
     group_changed: Arc<Notify>,
 }
@@ -236,7 +234,6 @@ impl Runner {
                 session: None,
                 leadership: None,
                 has_group: false,
-                was_session_ended: false,
                 is_paused: false,
                 group_changed,
             },
@@ -319,8 +316,8 @@ impl Runner {
                 self.backbone.has_group = false;
                 self.manager.on_unfounded();
             }
-            // A new password ends no session, and must not stop the database.
-            GroupAnswer::LoginFailed if !self.backbone.was_session_ended => {}
+            // A new password ends no session, so the tenure lasts as long as that does.
+            GroupAnswer::LoginFailed if boot_time() < self.confirmed_until() => {}
             GroupAnswer::Denied | GroupAnswer::LoginFailed => self.on_denied(),
         }
     }
@@ -334,7 +331,7 @@ impl Runner {
 
     fn on_group(&mut self, detail: GroupDetail) {
         let (group, contenders) = (detail.group, detail.contenders);
-        (self.backbone.has_group, self.backbone.was_session_ended) = (true, false);
+        self.backbone.has_group = true;
         self.manager.on_contact(boot_time());
         let is_first = setting(&group.spec, FIRST_PRIMARY_LABEL) == Some(self.node.as_str());
         self.backbone.is_paused = setting(&group.spec, PAUSED_LABEL).is_some();
@@ -434,7 +431,7 @@ impl Runner {
             SessionEvent::Lost {
                 cause: LostCause::SessionGone | LostCause::Ended(Cause::Expired),
                 ..
-            } => self.backbone.was_session_ended = true,
+            } => {}
             SessionEvent::Lost { tenure, .. } => {
                 if let Some(lost) = self
                     .backbone
@@ -520,8 +517,12 @@ impl Runner {
         written.map_err(|error| AgentError::State(self.state.path.clone(), error))
     }
 
-    fn publish(&self) {
+    fn confirmed_until(&self) -> Time {
         let session = self.backbone.session.as_ref();
+        session.and_then(Session::valid_until).unwrap_or_default()
+    }
+
+    fn publish(&self) {
         let next = Published {
             view: self.manager.view(boot_time()),
             ports: self
@@ -530,7 +531,7 @@ impl Runner {
                 .values()
                 .map(|(url, _)| url.clone())
                 .collect(),
-            confirmed_until: session.and_then(Session::valid_until).unwrap_or_default(),
+            confirmed_until: self.confirmed_until(),
             is_paused: self.backbone.is_paused,
         };
         let state = describe(&next.view.own);

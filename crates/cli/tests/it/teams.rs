@@ -342,6 +342,12 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
     // Outlast the primary's lease: if its agent had exited, the next write would fail.
     std::thread::sleep(std::time::Duration::from_secs(4));
     set.write(0, "second");
+
+    // The agents cannot log in to hear of this.
+    run(&mut by("ada", "access revoke db node")).ok();
+    eventually("the primary is parked", || {
+        set.redis(0, &["role"]).starts_with("slave").then_some(())
+    });
 }
 
 #[test]

@@ -143,8 +143,9 @@ pub(super) fn extent(from: u64, size: u64) -> String {
 
 /// The first line of the export or proof that a file holds.
 fn saved_head(path: &Path) -> Option<Head> {
-    let mut lines = path.is_file().then(|| input::read_lines(path))?.ok()?;
-    serde_json::from_str(&lines.next()?.ok()?).ok()
+    let lines = path.is_file().then(|| input::read_lines(path))?.ok()?;
+    let first = lines.map_while(Result::ok).find(|it| !it.trim().is_empty());
+    serde_json::from_str(&first?).ok()
 }
 
 fn irreplaceable(path: &Path, has: &str) -> anyhow::Error {

@@ -150,5 +150,11 @@ pub(super) async fn show(
             None => "no group was led then",
         })?;
     }
+    // A managed database is the only shard of its set.
+    if (newest.iter()).any(|(group, it)| group.as_str().ends_with("/0000") && !is_open(it)) {
+        output::note(
+            "note: the primary of a managed database can outlast an expired tenure by its replicas' promises; see its agent's log",
+        );
+    }
     Ok(0)
 }
