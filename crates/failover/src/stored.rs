@@ -317,8 +317,8 @@ mod tests {
     }
 
     #[test]
-    fn a_tail_has_a_gap_if_its_backlog_was_replaced_unseen() {
-        for (history, has_gap) in [("b", false), ("c", true)] {
+    fn a_tail_has_a_gap_only_if_its_backlog_was_lost_even_after_a_restart() {
+        for (history, has_gap) in [("b", false), ("resumed", false), ("alone", true)] {
             let (mut old, mut new) = (Stored::default(), Stored::default());
             let empty = seen("1", Role::Parked, "a", 0);
             old.join_shard(ShardId(1));
@@ -337,7 +337,40 @@ mod tests {
             old.learn(&new.lineages);
             let tail = old.unsaved_tail(&returned.log, FencingToken(8)).unwrap();
             assert_eq!(tail.has_gap, has_gap);
+
+            let restarted = seen("3", Role::Parked, history, 50);
+            old.observe(&restarted, || DataId(3));
+            let tail = old.unsaved_tail(&restarted.log, FencingToken(8));
+            assert_eq!(tail.is_some(), has_gap);
         }
+    }
+
+    #[test]
+    fn a_restarted_replica_saves_its_copy_if_the_leader_has_skipped_its_tenure() {
+        let mut stored = Stored::default();
+        stored.join_shard(ShardId(1));
+        let base = DataPosition {
+            token: FencingToken(1),
+            offset: 10,
+        };
+        stored.learn(&[2, 3].map(|token| Lineage {
+            history: token.to_string(),
+            fork: Fork {
+                token: FencingToken(token),
+                start: 10,
+                parent: None,
+                base: Some(base),
+            },
+            serial: 0,
+        }));
+        stored.observe(&seen("1", Role::Parked, "2", 50), || DataId(1));
+        let restarted = seen("2", Role::Parked, "new", 0);
+        stored.observe(&restarted, || DataId(2));
+        assert!(
+            stored
+                .unsaved_tail(&restarted.log, FencingToken(3))
+                .is_some()
+        );
     }
 
     #[test]

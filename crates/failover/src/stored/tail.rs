@@ -41,7 +41,8 @@ impl Stored {
         let theirs = self.history(DataPosition { token, offset: 0 });
         let tenures = own.map(|it| self.history(it)).unwrap_or_default();
         let fork = DataPosition::last_common(&tenures, &theirs);
-        let has_gap = fork.is_some_and(|it| copy.fork.is_some() && self.may_have_gap(log, it));
+        let has_led = copy.fork.is_some() || own.is_some_and(|it| it.token == self.led);
+        let has_gap = fork.is_some_and(|it| has_led && self.may_have_gap(log, it));
         let last = self.led.max(self.joined);
         let has_diverged = match (fork, log) {
             (Some(_), _) => has_gap || own > fork,
@@ -57,7 +58,9 @@ impl Stored {
             // has led or followed only earlier tenures may have writes that this one lacks.
             (None, _) => {
                 // After a cold start that would be every replica, and none might have room to save.
-                let is_continued = theirs.iter().any(|it| it.token == last);
+                let is_continued = theirs
+                    .iter()
+                    .any(|it| FencingToken::ZERO < it.token && it.token <= last);
                 // The database once had a known position, and has not restarted since.
                 let was_placed = copy.origin.is_none();
                 last > FencingToken::ZERO
@@ -107,15 +110,9 @@ impl Stored {
             .lineages
             .iter()
             .any(|it| it.fork.parent.as_ref() == Some(id));
-        !has_backlog || (self.alone > Some(fork) || self.has_new_backlog(id)) && !was_copied
-    }
-
-    /// Whether a successor began from an earlier history of the same promotion. Only a lost
-    /// backlog changes the history in between, which the agent misses if it is down.
-    fn has_new_backlog(&self, id: &str) -> bool {
-        let find = |id: &str| self.lineages.iter().find(|it| it.history == id);
-        let mut parents = (self.lineages.iter()).filter_map(|it| find(it.fork.parent.as_ref()?));
-        find(id).is_some_and(|own| parents.any(|it| it.fork == own.fork && it.history != id))
+        // A restart drops the backlog too, but no write follows that.
+        let is_same_run = self.copy.as_ref().is_some_and(|it| it.fork.is_some());
+        !has_backlog && is_same_run || self.alone > Some(fork) && !was_copied
     }
 
     /// Call it before the driver is told to save a tail.

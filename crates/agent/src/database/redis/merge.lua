@@ -62,6 +62,9 @@ local SETS_EXPIRY = { PEXPIREAT = true, PERSIST = true }
 local function propose(edit, numbers)
   if not pcall(select_db, edit.db) then return 'the primary lacks its database' end
   local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(ARGV, edit.first, edit.last))
+  if is_known and is_allowed and ARGV[edit.first] == 'DEL' then
+    is_known, is_allowed = pcall(redis.acl_check_cmd, 'UNLINK', edit.key)
+  end
   if not (is_known and is_allowed) then return "the agent's user may not run its command" end
   if edit.action == 'union' and type(try('SCARD', edit.key)) ~= 'number' then return 'the key is not a set' end
   -- The former primary had renewed the key in time, so its data would be lost without a word.

@@ -70,7 +70,12 @@ impl Source {
                     .await?;
             }
             let fork = tail.range.fork;
-            let has_range = fork.token > FencingToken::ZERO && !tail.has_gap;
+            // A backlog that is made anew clears the former id. Writes before it have raised no
+            // offset, which the agent misses if it is down.
+            let is_renewed = fork.offset > 0
+                && backlog_start(&info) == Some(fork.offset)
+                && info.text("second_repl_offset") == "-1";
+            let has_range = fork.token > FencingToken::ZERO && !tail.has_gap && !is_renewed;
             let start = backlog_start(&info).filter(|it| has_range && *it <= fork.offset);
             let after = start.map(|it| it.max(fork.offset.saturating_sub(LOOK_BACK_BYTES)));
             let has_fence = control.call_all(&[&[FENCE, "0"]]).await?[0].is_ok();
