@@ -75,7 +75,7 @@ fn growth_shows_each_size_and_draws_it() {
         "--divide",
         "1000",
         "--time",
-        "100ms",
+        "500ms",
         "--picture",
         picture,
     ];

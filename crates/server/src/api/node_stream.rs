@@ -494,6 +494,22 @@ impl<'a> NodeStream<'a> {
         if is_over { Next::Gone } else { Next::All }
     }
 
+    /// A stream that was resumed below feature level 3 has not adopted its session, so its user's
+    /// roles would not count for that.
+    async fn adopt_if_ownerless(&mut self) -> Result<(), End> {
+        let session = self.cursor.session();
+        let is_due = {
+            let (state, user) = (&self.api.publisher.version().state, &self.caller.principal);
+            state.is_ownerless(session)
+                && *user != crate::tls::anonymous()
+                && state.allow(user, Action::Contend, None).is_ok()
+        };
+        if is_due && let Err(error) = resume(self.api, self.caller, session).await {
+            return Err(refuse(self.down, error).await);
+        }
+        Ok(())
+    }
+
     async fn on_up(&mut self, message: NodeUp) -> Result<(), End> {
         let session = self.cursor.session();
         match message {
@@ -509,6 +525,7 @@ impl<'a> NodeStream<'a> {
                 // An unhealthy process is not kept alive, as otherwise happened in tikv/pd#11106.
                 if healthy {
                     self.keep_alive(seq);
+                    self.adopt_if_ownerless().await?;
                 }
             }
             NodeUp::Contend {

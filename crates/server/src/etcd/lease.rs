@@ -47,7 +47,8 @@ fn renewable(state: &State, caller: &Caller, id: SessionId) -> Result<Option<Ses
     caller.check(state.auth(), |auth, user| {
         auth.check_lease(user, id.0, &state.kv().lease_lookup())
     })?;
-    let owned = state.allow_session(&caller.principal, session.key);
+    // On a stream from before access control, only the token names the user.
+    let owned = state.allow_session(&caller.sharer(), session.key);
     owned.map_err(|rejection| errors::of_rejection(&rejection))?;
     match &session.node {
         None => Ok(Some(session.key)),
@@ -113,7 +114,7 @@ impl Etcd {
             if !caller.has_ownerless_leases
                 && self.api.publisher.version().state.is_ownerless(session)
             {
-                let (api, user) = (self.api.clone(), caller.principal.clone());
+                let (api, user) = (self.api.clone(), caller.sharer());
                 let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
                 // The keep-alive does not wait for the log. If this fails, the next one tries again.
                 tokio::spawn(async move { api.propose_as(user, adopt).await });
