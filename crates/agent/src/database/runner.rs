@@ -322,7 +322,7 @@ impl Runner {
         }
     }
 
-    /// Replicas that are denied too would go on backing this primary.
+    /// Stops the primary. Otherwise its replicas' promises could keep it writable without a role.
     fn on_denied(&mut self) {
         if let Some(serving) = self.manager.view(boot_time()).own.serving {
             self.manager.on_ended(boot_time(), serving.token);

@@ -564,7 +564,7 @@ fn key_that_expires_while_writes_are_paused_counts_as_changed() {
     let mut set = start("", "");
     commands(&set, 0, "set user:balance 100; wait 2 0");
     let (old, new) = diverge(&mut set, "incrby user:balance 5");
-    // With a check, a pause could end the order.
+    // No `merge_check`: with one, the agent aborts a merge whose batch takes over a second.
     let port = set.nodes[old].port;
     let database = format!("merge_rules = 'rules.toml'\nredis.address = '127.0.0.1:{port}'");
     set.configure_agent(old, "", &database);

@@ -245,7 +245,7 @@ local function merge(at, edits, held)
   return verdict
 end
 
--- A key can expire between the last look of `WATCH` and the script's start, when the clock stops.
+-- A key can expire after `EXEC` has checked the watched keys. Reading it then deletes it.
 local function has_just_expired(edit)
   if not pcall(select_db, edit.db) then return false end
   local keys = call('DBSIZE')

@@ -70,8 +70,8 @@ impl Source {
                     .await?;
             }
             let fork = tail.range.fork;
-            // A backlog that is made anew clears the former id. Writes before it have raised no
-            // offset, which the agent misses if it is down.
+            // Redis clears its second replication id when it recreates the backlog. Writes made
+            // without a backlog are not in the stream, so only a snapshot has them.
             let is_renewed = fork.offset > 0
                 && backlog_start(&info) == Some(fork.offset)
                 && info.text("second_repl_offset") == "-1";

@@ -22,8 +22,8 @@ const REUSE_FACTOR: u32 = 200;
 const REUSE_MAX: Duration = Duration::from_secs(30);
 const ANSWERS_MAX: usize = 32;
 
-/// Only its blocking threads are used. They cannot raise their priority again, so they must not be
-/// those of the server's runtime.
+/// A pool of low-priority blocking threads. It is separate from the server's runtime, because a
+/// thread cannot raise its priority again.
 static POOL: LazyLock<Runtime> = LazyLock::new(|| {
     Builder::new_current_thread()
         .thread_name("quorate-console")
