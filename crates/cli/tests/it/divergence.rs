@@ -33,7 +33,9 @@ fn start(redis: &str, agent: &str) -> Set {
     }
     set.cluster.run(&["audit", "on"]).ok();
     set.create();
-    set.wait_well();
+    let primary = set.wait_well();
+    // The rule `unchanged` holds all writes if a backlog begins at the fork. This leaves no key.
+    commands(&set, primary, "publish start 1; wait 2 10000");
     set
 }
 
