@@ -32,6 +32,9 @@ struct Fork {
     /// The position of the data that it began with, if that is known.
     #[serde(default)]
     base: Option<DataPosition>,
+    /// Without a base: the tenure whose primary has restarted from its append-only file.
+    #[serde(default)]
+    restart_of: Option<FencingToken>,
 }
 
 /// One copy of the data. Its vote ends with it.
@@ -162,13 +165,17 @@ impl Stored {
 
     /// Call it before the database is promoted, with its parked log.
     pub(crate) fn begin_tenure(&mut self, token: FencingToken, log: &Log) {
-        self.led = token;
         let base = self.exact_position(log);
+        let has_aof = matches!(log, Log::History { is_append_only, .. } if *is_append_only);
+        let restart_of =
+            Some(self.led).filter(|it| base.is_none() && has_aof && *it == self.joined);
+        self.led = token;
         let mut fork = Fork {
             token,
             start: 0,
             parent: None,
             base,
+            restart_of,
         };
         self.end_fork();
         let Log::History { id, offset, .. } = log else {
@@ -297,6 +304,7 @@ mod tests {
                 start: 10 * token,
                 parent: None,
                 base: None,
+                restart_of: None,
             },
             serial: 0,
         };
@@ -360,6 +368,7 @@ mod tests {
                 start: 10,
                 parent: None,
                 base: Some(base),
+                restart_of: None,
             },
             serial: 0,
         }));
@@ -371,6 +380,49 @@ mod tests {
                 .unsaved_tail(&restarted.log, FencingToken(3))
                 .is_some()
         );
+    }
+
+    #[test]
+    fn a_restarted_replica_saves_its_copy_unless_its_own_primary_leads_again() {
+        let first = FencingToken(7);
+        let joined = |is_primary| {
+            let (mut primary, mut replica) = (Stored::default(), Stored::default());
+            let empty = seen("1", Role::Parked, "a", 0);
+            primary.join_shard(ShardId(1));
+            primary.observe(&empty, || DataId(1));
+            primary.begin_tenure(first, &empty.log);
+            primary.observe(&seen("1", Role::Primary, "b", 50), || DataId(1));
+            replica.join_shard(ShardId(1));
+            replica.learn(&primary.lineages);
+            replica.observe(&seen("1", Role::Parked, "b", 50), || DataId(2));
+            if is_primary { primary } else { replica }
+        };
+        for (was_primary, file, is_saved) in [
+            (true, "aof", false),
+            (true, "rdb", true),
+            (true, "empty aof", true),
+            (false, "aof", true),
+        ] {
+            let (mut leader, mut replica) = (joined(was_primary), joined(false));
+            let mut restarted = seen("2", Role::Parked, "c", 0);
+            if let Log::History {
+                is_empty,
+                is_append_only,
+                ..
+            } = &mut restarted.log
+            {
+                (*is_empty, *is_append_only) = (file == "empty aof", file != "rdb");
+            }
+            leader.observe(&restarted, || DataId(3));
+            leader.begin_tenure(FencingToken(8), &restarted.log);
+            leader.observe(&seen("2", Role::Primary, "d", 0), || DataId(3));
+
+            let own = seen("2", Role::Parked, "e", 0);
+            replica.observe(&own, || DataId(4));
+            replica.learn(&leader.lineages);
+            let tail = replica.unsaved_tail(&own.log, FencingToken(8));
+            assert_eq!(tail.is_some(), is_saved, "{was_primary} {file}");
+        }
     }
 
     #[test]

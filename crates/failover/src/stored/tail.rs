@@ -54,18 +54,10 @@ impl Stored {
                     id, offset: None, ..
                 },
             ) if copy.origin.as_ref() != Some(id) => false,
-            // Nothing can be compared, as after a restart from an append-only file. A copy that
-            // has led or followed only earlier tenures may have writes that this one lacks.
+            // Nothing can be compared, as after a restart from an append-only file. So save the
+            // copy, unless it has never joined the set, or is known to be contained.
             (None, _) => {
-                // After a cold start that would be every replica, and none might have room to save.
-                let is_continued = theirs
-                    .iter()
-                    .any(|it| FencingToken::ZERO < it.token && it.token <= last);
-                // The database once had a known position, and has not restarted since.
-                let was_placed = copy.origin.is_none();
-                last > FencingToken::ZERO
-                    && last < token
-                    && (self.led == last || is_continued || was_placed)
+                FencingToken::ZERO < last && last < token && !self.is_cold_start(last, &theirs)
             }
         };
         let end = own.unwrap_or(DataPosition {
@@ -95,6 +87,16 @@ impl Stored {
                 .copied()
                 .filter(|_| copy.databases.len() == 1),
         })
+    }
+
+    /// Whether this replica of tenure `last` has restarted, and the leader's history begins with
+    /// the file of that tenure's primary. Otherwise a cold start would make every replica save a
+    /// snapshot, and none might have room for it.
+    fn is_cold_start(&self, last: FencingToken, theirs: &[DataPosition]) -> bool {
+        let has_restarted = self.copy.as_ref().is_some_and(|it| it.origin.is_some());
+        let first = theirs.first().map(|it| it.token);
+        let mut forks = self.lineages.iter().map(|it| &it.fork);
+        has_restarted && forks.any(|it| Some(it.token) == first && it.restart_of == Some(last))
     }
 
     /// Whether this former primary has been without a backlog since a fork. Its writes of that time
