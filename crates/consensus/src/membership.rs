@@ -83,6 +83,16 @@ pub enum MemberChange {
         /// The regions, most preferred first.
         regions: Vec<String>,
     },
+    /// An update that is refused unless the member still has the values that it was made from.
+    /// Otherwise it could undo a concurrent one, and so bypass that change's approvals.
+    UpdateIfUnchanged {
+        /// The member.
+        id: ReplicaId,
+        /// Its expected values. Its standing and whether it is drained may differ, and are kept.
+        old: Box<Member>,
+        /// All its new values.
+        member: Member,
+    },
 }
 
 /// The wanted shape. The members' regions come from the configuration.
@@ -248,6 +258,12 @@ pub enum MemberError {
         /// The region.
         region: String,
     },
+    /// Look at the list of members, and ask again.
+    #[error("member {id} has changed since the update was asked for")]
+    Changed {
+        /// The member.
+        id: ReplicaId,
+    },
 }
 
 fn silence(silent: &BTreeMap<ReplicaId, String>) -> String {
@@ -315,6 +331,9 @@ impl Configuration {
                 }
                 next.members.insert(*id, member);
             }
+            MemberChange::UpdateIfUnchanged { id, old, member } => {
+                return self.plan(&self.update_from(*id, old, member)?);
+            }
             MemberChange::Reshape { shape: wanted } => shape = Some(*wanted),
             MemberChange::Drain { id, .. } => next.drain(*id, true)?,
             MemberChange::Undrain { id } => next.drain(*id, false)?,
@@ -368,6 +387,25 @@ impl Configuration {
             });
         }
         Ok(())
+    }
+
+    /// The plain update, if the member has the old values, or the new ones by an earlier attempt.
+    fn update_from(
+        &self,
+        id: ReplicaId,
+        old: &Member,
+        new: &Member,
+    ) -> Result<MemberChange, MemberError> {
+        let current = self.members.get(&id).ok_or(MemberError::Unknown { id })?;
+        let [old, member] = [old, new].map(|it| Member {
+            standing: current.standing,
+            drained: current.drained,
+            ..it.clone()
+        });
+        if *current != old && *current != member {
+            return Err(MemberError::Changed { id });
+        }
+        Ok(MemberChange::Update { id, member })
     }
 
     fn known(&self, id: ReplicaId) -> Result<(), MemberError> {
@@ -581,7 +619,8 @@ impl<C: Payload> Consensus<C> {
                     return Err(MemberError::StopLosesQuorum { id: *id, silent });
                 }
             }
-            MemberChange::Update { id, member } => {
+            MemberChange::Update { id, member }
+            | MemberChange::UpdateIfUnchanged { id, member, .. } => {
                 let is_moved = current
                     .members
                     .get(id)

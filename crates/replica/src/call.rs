@@ -191,6 +191,11 @@ impl Request {
     pub fn feature_level(&self) -> FeatureLevel {
         match self {
             Self::Propose(proposal) => proposal.command.feature_level(),
+            Self::ChangeMembers { change, .. }
+                if matches!(**change, MemberChange::UpdateIfUnchanged { .. }) =>
+            {
+                quorate_coord::FEATURE_LEVEL_OF_PLANNERS
+            }
             Self::KeepAlive { .. }
             | Self::Read
             | Self::TransferLeader { .. }

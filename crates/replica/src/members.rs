@@ -93,6 +93,7 @@ impl Replica {
                 now.was_removed(*old) && now.incoming.voters.contains(new)
             }
             MemberChange::Update { .. }
+            | MemberChange::UpdateIfUnchanged { .. }
             | MemberChange::Reshape { .. }
             | MemberChange::Drain { .. }
             | MemberChange::Undrain { .. }
@@ -257,6 +258,7 @@ fn refused(error: &MemberError) -> Response {
         | MemberError::LastDataVoter { .. }
         | MemberError::TooMany { .. }
         | MemberError::BadRegion { .. }
+        | MemberError::Changed { .. }
         | MemberError::Shape(_) => RefusedBecause::Invalid,
     };
     let mut why = error.to_string();

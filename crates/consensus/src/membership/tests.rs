@@ -142,6 +142,33 @@ fn names_and_addresses_belong_to_one_member() {
 }
 
 #[test]
+fn an_update_from_outdated_values_undoes_nothing() {
+    let id = ReplicaId(1);
+    let update = |member| MemberChange::UpdateIfUnchanged {
+        id,
+        old: Box::new(self::member("s1")),
+        member,
+    };
+    let moved = update(Member {
+        peer_address: "elsewhere:2380".to_owned(),
+        ..member("s1")
+    });
+    let preferred = update(Member {
+        priority: 7,
+        ..member("s1")
+    });
+    let drain = MemberChange::Drain {
+        id,
+        is_forced: false,
+    };
+    let drained = change(&configuration(&[1, 2, 3], &[]), &drain);
+    let now = change(&drained, &moved);
+    assert!(now.is_drained(id) && now.members[&id].peer_address == "elsewhere:2380");
+    assert_eq!(now.plan(&moved), Err(MemberError::NoChange));
+    assert_eq!(now.plan(&preferred), Err(MemberError::Changed { id }));
+}
+
+#[test]
 fn what_makes_no_sense_is_refused() {
     let now = configuration(&[1, 2, 3], &[4]);
     let refused = |change: &MemberChange| now.plan(change).unwrap_err();

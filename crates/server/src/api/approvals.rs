@@ -7,8 +7,7 @@ use quorate_coord as coord;
 use quorate_coord::{Command, Reply};
 use quorate_text::{Field, Message};
 use quorate_types::{Action, Principal, ReplicaId, WallTime};
-use quorate_wire::api::{self, ApiError, ApiErrorKind, Caller};
-use serde::{Deserialize, Serialize};
+use quorate_wire::api::{self, ApiError, Caller};
 
 use super::convert::unexpected;
 use super::{ApiState, PAGE_BYTES, members};
@@ -28,17 +27,15 @@ fn action_of_update(old: &Member, new: &Member) -> Action {
     }
 }
 
-/// A change of the members that waits for approvals.
-#[derive(Serialize, Deserialize)]
-#[serde(untagged)]
-enum Asked {
-    /// An update has all of the member's fields, so it must not undo what has changed since.
-    Update {
-        change: MemberChange,
-        id: ReplicaId,
-        old: Member,
-    },
-    Other(MemberChange),
+fn describe_update(id: ReplicaId, old: &Member, new: &Member) -> String {
+    let what = Message::Detailed {
+        summary: Box::new(Message::Verbatim {
+            value: format!("update server {id}"),
+        }),
+        fields: Field::changed(old, new),
+        omitted: 0,
+    };
+    what.render()
 }
 
 impl ApiState {
@@ -56,16 +53,12 @@ impl ApiState {
                 (Action::Reshape, format!("change the quorums to {shape:?}"))
             }
             MemberChange::Update { id, member } if let Some(old) = known.members().get(id) => {
-                let what = Message::Detailed {
-                    summary: Box::new(Message::Verbatim {
-                        value: format!("update server {id}"),
-                    }),
-                    fields: Field::changed(old, member),
-                    omitted: 0,
-                };
-                let action = Some(action_of_update(old, member)).filter(|_| state.has_planners());
-                (action.unwrap_or(Action::ChangeMembers), what.render())
+                (Action::ChangeMembers, describe_update(*id, old, member))
             }
+            MemberChange::UpdateIfUnchanged { id, old, member } => (
+                action_of_update(old, member),
+                describe_update(*id, old, member),
+            ),
             other => {
                 let adds_voter = match other {
                     MemberChange::AddLearner { member, .. } => {
@@ -87,40 +80,18 @@ impl ApiState {
     /// command is refused, and the change waits.
     pub(crate) fn ask_for_members(&self, change: &MemberChange) -> Command {
         let (action, what) = self.described(change);
-        let known = Arc::clone(&self.membership.borrow());
-        let asked = match *change {
-            MemberChange::Update { id, .. }
-                if action != Action::ChangeMembers
-                    && let Some(old) = known.members().get(&id) =>
-            {
-                let (change, old) = (change.clone(), old.clone());
-                Asked::Update { change, id, old }
-            }
-            _ => Asked::Other(change.clone()),
-        };
         Command::AskForMembers {
             action,
             what,
-            change: serde_json::to_string(&asked).expect("a change of the members has a JSON form"),
+            change: serde_json::to_string(change).expect("a change of the members has a JSON form"),
         }
     }
 
     /// Makes a change of the members that has its approvals.
     async fn make_asked(&self, asked: &str) -> Result<(), ApiError> {
-        let change = match serde_json::from_str(asked) {
-            Ok(Asked::Update { change, id, old }) => {
-                // This server may lag behind another update.
-                self.version_at(api::Freshness::default()).await?;
-                if self.membership.borrow().members().get(&id) != Some(&old) {
-                    let why = format!("server {id} has changed since");
-                    return Err(ApiError::new(ApiErrorKind::MembershipRefused, why));
-                }
-                change
-            }
-            Ok(Asked::Other(change)) => change,
-            // A server of another release asked for it.
-            Err(_) => return Err(ApiError::invalid("this server does not know such a change")),
-        };
+        // A server of another release may have asked for it.
+        let change = serde_json::from_str(asked)
+            .map_err(|_| ApiError::invalid("this server does not know such a change"))?;
         self.make_members(change, false).await.map(drop)
     }
 }

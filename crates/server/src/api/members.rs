@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_consensus::{Configuration, Member, MemberChange, NewShape, Shape, Standing};
 use quorate_replica::{MembersRefused, RefusedBecause, Request, Response};
+use quorate_types::ReplicaId;
 use quorate_wire::api::{self, ApiError, ApiErrorKind, QuorumShape};
 
 use super::{ApiState, refusal};
@@ -34,6 +35,15 @@ impl ApiState {
         }
     }
 
+    /// The update from `old` to `member`. Below feature level 3, the last of two concurrent ones wins.
+    pub(crate) fn member_update(&self, id: ReplicaId, old: Member, member: Member) -> MemberChange {
+        if !self.publisher.version().state.has_planners() {
+            return MemberChange::Update { id, member };
+        }
+        let old = Box::new(old);
+        MemberChange::UpdateIfUnchanged { id, old, member }
+    }
+
     pub(super) fn change_of(&self, change: api::MemberChange) -> Result<MemberChange, ApiError> {
         Ok(match change {
             api::MemberChange::Add { member, id } => MemberChange::AddLearner {
@@ -46,7 +56,7 @@ impl ApiState {
             api::MemberChange::Replace { old, new } => MemberChange::Replace { old, new },
             api::MemberChange::Update { id, update } => {
                 let known = Arc::clone(&self.membership.borrow());
-                let mut member = known.members().get(&id).cloned().ok_or_else(|| {
+                let old = known.members().get(&id).cloned().ok_or_else(|| {
                     ApiError::new(
                         ApiErrorKind::MembershipRefused,
                         format!("there is no member {id}"),
@@ -59,6 +69,7 @@ impl ApiState {
                     region,
                     priority,
                 } = update;
+                let mut member = old.clone();
                 // Fields that stay are not checked: a member added by a client of etcd may have no
                 // name or client address yet.
                 if let Some(name) = name {
@@ -72,7 +83,7 @@ impl ApiState {
                 }
                 member.region = region.unwrap_or(member.region);
                 member.priority = priority.unwrap_or(member.priority);
-                MemberChange::Update { id, member }
+                self.member_update(id, old, member)
             }
             api::MemberChange::Reshape { shape } => MemberChange::Reshape {
                 shape: match shape {

@@ -210,14 +210,13 @@ impl Cluster for Etcd {
         let caller = self.caller(&request)?;
         self.confirm_admin(&caller).await?;
         let request = request.into_inner();
-        let mut member = self.check_member(request.id)?;
+        let old = self.check_member(request.id)?;
         Self::check_urls(&request.peer_ur_ls)?;
         let address = without_scheme(&request.peer_ur_ls[0]).expect("checked above");
-        let is_news = member.peer_address != address;
-        member.peer_address = address.to_owned();
-        let configuration = if is_news {
-            let id = ReplicaId(request.id);
-            let change = MemberChange::Update { id, member };
+        let configuration = if old.peer_address != address {
+            let mut member = old.clone();
+            member.peer_address = address.to_owned();
+            let change = self.api.member_update(ReplicaId(request.id), old, member);
             self.change_members(&caller, change).await?
         } else {
             self.known().configuration.clone()

@@ -110,6 +110,13 @@ fn is_so(change: &MemberChange, now: &Configuration) -> bool {
             wanted.drained = found.drained;
             *found == wanted
         }),
+        MemberChange::UpdateIfUnchanged { id, member, .. } => {
+            now.members.get(id).is_some_and(|found| {
+                let mut wanted = member.clone();
+                (wanted.drained, wanted.standing) = (found.drained, found.standing);
+                *found == wanted
+            })
+        }
         MemberChange::Reshape { shape } => match (shape, &now.incoming.shape) {
             (NewShape::Majority, Shape::Majority) | (NewShape::Regions, Shape::Regions { .. }) => {
                 true
@@ -137,6 +144,7 @@ fn has_reason(change: &MemberChange, because: RefusedBecause, known: &Configurat
         MemberChange::Promote { id }
         | MemberChange::Remove { id }
         | MemberChange::Update { id, .. }
+        | MemberChange::UpdateIfUnchanged { id, .. }
         | MemberChange::Drain { id, .. }
         | MemberChange::Undrain { id } => vec![*id],
         MemberChange::Reshape { .. } | MemberChange::Prefer { .. } => Vec::new(),

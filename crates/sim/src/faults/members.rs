@@ -76,7 +76,9 @@ impl World {
             MemberChange::Promote { .. } => "member promoted",
             MemberChange::Remove { .. } => "member removed",
             MemberChange::Replace { .. } => "member replaced",
-            MemberChange::Update { .. } => "member changed",
+            MemberChange::Update { .. } | MemberChange::UpdateIfUnchanged { .. } => {
+                "member changed"
+            }
             MemberChange::Reshape { .. } => "quorums reshaped",
             MemberChange::Drain { .. } => "member drained",
             MemberChange::Undrain { .. } => "member undrained",
