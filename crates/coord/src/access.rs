@@ -18,6 +18,7 @@ use imbl::OrdMap;
 use quorate_text::{Message, Quantity};
 use quorate_types::{
     AccessGrant, AccessRole, Action, ApprovalRule, NAME_BYTES_MAX, Principal, SessionKey,
+    ShardOrder,
 };
 use serde::{Deserialize, Serialize};
 
@@ -194,6 +195,16 @@ impl State {
         Err(denied(caller, action, on))
     }
 
+    /// Whether a caller may preview an order about shards.
+    ///
+    /// # Errors
+    /// `Denied`: it may not view all shards that the order may change.
+    pub fn allow_preview(&self, caller: &Principal, order: &ShardOrder) -> Result<(), Rejection> {
+        let on = self.order_scope(order);
+        self.allow(caller, Action::View, Some(&on))
+            .map_err(|_| denied_order(caller, Action::View, order, &on))
+    }
+
     fn is_admin(&self, caller: &Principal) -> bool {
         let user = self.auth.user(caller.as_str());
         user.is_some_and(|user| user.roles.contains(ROOT))
@@ -244,7 +255,10 @@ impl State {
                 // `Operate` alone would ask for the whole cluster.
                 Some(on) => self
                     .allow(caller, Action::UpdateGroup, Some(&on))
-                    .map_err(|_| denied(caller, action, Some(&on))),
+                    .map_err(|_| match &envelope.command {
+                        Command::SteerShards { order } => denied_order(caller, action, order, &on),
+                        _ => denied(caller, action, Some(&on)),
+                    }),
                 None => self.allow(caller, action, Some(on)),
             },
             Needs::Session(session) => self.allow_session(caller, session),
@@ -420,6 +434,14 @@ fn denied(caller: &Principal, action: Action, on: Option<&str>) -> Rejection {
         action,
         role: action.role(),
         on: on.map(str::to_owned),
+    }
+}
+
+/// Does not name a node's sets, because they may be another team's.
+fn denied_order(caller: &Principal, action: Action, order: &ShardOrder, on: &str) -> Rejection {
+    match order {
+        ShardOrder::Drain { .. } | ShardOrder::Fill { .. } => denied(caller, action, EVERYWHERE),
+        _ => denied(caller, action, Some(on)),
     }
 }
 

@@ -333,6 +333,15 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
         until("op agents", &|it| it.contains(&format!("n{n}.db")));
     }
     until("node list", &|it| it.contains("n3.db"));
+    fed(&mut by("ada", "access add-user olga"), "pw").ok();
+    run(&mut by("ada", "access grant olga operator orders/")).ok();
+    for words in ["shards drain n0.db", "shards drain n0.db --dry-run"] {
+        let denied = run(&mut by("olga", words)).err;
+        assert!(
+            denied.contains("lacks the role") && !denied.contains("db/"),
+            "{denied}"
+        );
+    }
     run(&mut by("ann", "approvals approve 1")).ok();
     until("shards show db/0000", &|it| !it.contains("n2.db"));
     assert_eq!(set.redis(3, &["get", "first"]), "");

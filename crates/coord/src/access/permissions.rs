@@ -116,8 +116,7 @@ impl State {
     }
 
     /// The prefix of the shards that an order may change.
-    #[must_use]
-    pub fn order_scope(&self, order: &ShardOrder) -> String {
+    pub(super) fn order_scope(&self, order: &ShardOrder) -> String {
         match order {
             ShardOrder::Rebalance { set }
             | ShardOrder::Delete { set }

@@ -12,7 +12,7 @@ use quorate_wire::api::{
 };
 
 use super::{ApiState, PAGE_BYTES, refusal};
-use crate::access::{allow, may_view};
+use crate::access::may_view;
 
 /// How long the answer to an order waits for its placement.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -168,12 +168,8 @@ impl ApiState {
             shards.sort_by_key(|shard| shard.slots.from);
         }
         if let Some(order) = &request.preview {
-            allow(
-                state,
-                &caller.principal,
-                Action::View,
-                Some(&state.order_scope(order)),
-            )?;
+            let allowed = state.allow_preview(&caller.principal, order);
+            allowed.map_err(|rejection| refusal::of_rejection(&rejection))?;
         }
         let preview = request.preview.map(|order| state.preview_shards(&order));
         let preview = preview.transpose();
