@@ -38,6 +38,9 @@ impl AgentArgs {
             let path = self.config.display();
             return context.say(&format!("`{path}` is valid, for node {}", config.node));
         }
+        // The agent reports trouble with its sessions itself, but not with tails or certificates.
+        let filter = "quorate_client::divergence=warn,quorate_client::client=warn";
+        let _log = crate::logging::start(filter, Default::default())?;
         let mut stops = StopSignals::listen()?;
         let mut hangups = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
         let (current, config) = watch::channel(Arc::new(config));
