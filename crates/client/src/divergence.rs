@@ -36,6 +36,10 @@ pub struct Scope {
     pub tenures: Vec<DataPosition>,
     /// Whether nothing may be stored.
     pub is_dry_run: bool,
+    /// Whether an interrupted merge, or that of another copy, may have applied some of the writes.
+    /// A database that can lose its ledger must refuse the pass if that has happened.
+    #[serde(default)]
+    pub needs_ledger: bool,
 }
 
 impl Scope {

@@ -162,6 +162,9 @@ impl Merger {
         if self.order == DivergenceOrder::Discard {
             return Ok(true);
         }
+        if write.changes.is_empty() {
+            return Err(UNKNOWN);
+        }
         let mut discards = 0;
         for change in &write.changes {
             discards += usize::from(self.strategy(change, now_ms)? == Strategy::Discard);
@@ -338,8 +341,9 @@ mod tests {
     fn dry_run_follows_rules_bounds_and_held_keys() {
         use Effect::{Add, Assign, Everything, Other};
         use Outcome::{Discarded, Held, Merged, Superseded};
-        let cases: [(&[(&str, Effect)], Outcome); 17] = [
+        let cases: [(&[(&str, Effect)], Outcome); 18] = [
             (&[("stock:a", Add(-1.0))], Superseded), // the history has it
+            (&[], Held),
             (&[("stock:a", Add(-3.0)), ("stock:a", Add(1.0))], Merged),
             (&[("stock:b", Add(1.0)), ("stock:a", Add(-1.0))], Held),
             (&[("stock:b", Add(1.0))], Held),

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
+use crate::disk::Small;
 use crate::harness::{Process, Said, eventually, quorate, run};
 use crate::redis_set::{Set, has_redis, module};
 
@@ -243,6 +244,45 @@ fn overflowed_backlog_leaves_a_snapshot_and_a_full_store_keeps_the_replica_parke
 }
 
 #[test]
+fn a_snapshot_leaves_room_for_the_resync_and_fills_no_disk() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("repl-backlog-size 16kb\nrdbcompression no\n", "");
+    let tails = set.nodes[0].home.join("tails");
+    let Some(_mounted) = Small::mount(&tails, "3m") else {
+        eprintln!("SKIPPED: mounting a tmpfs needs root; the short disk was not tested");
+        return;
+    };
+    let fill = "for i = 1, 2000 do redis.call('set', i, string.rep('x', 1000)) end";
+    let (old, _) = diverge(&mut set, &format!("eval \"{fill}\" 0; set last 1"));
+    set.spawn_agent(old);
+    eventually("the disk is named", || {
+        let problem = wait_state(&set, "1", "unsaved")["problem"].to_string();
+        problem.contains("twice its size").then_some(())
+    });
+    let _larger = Small::mount(&tails, "5m");
+    wait_state(&set, "1", "snapshot");
+    set.wait_well();
+}
+
+#[test]
+fn the_deletion_of_a_ledger_is_held_under_any_rule() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    commands(&set, 0, "hset quorate:merged:1:1 7 m; wait 2 0");
+    let (old, new) = diverge(&mut set, "del quorate:merged:1:1");
+    let rules = "rule = [{ keys = '*', merge = 'unchanged' }]";
+    std::fs::write(set.nodes[old].home.join("rules.toml"), rules).unwrap();
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("1 held"));
+    assert_eq!(commands(&set, new, "hget quorate:merged:1:1 7"), "m");
+}
+
+#[test]
 fn write_of_an_unnamed_database_is_not_merged_into_another() {
     if !has_redis() {
         return;
@@ -379,7 +419,8 @@ fn a_key_ends_with_the_later_expiry_time() {
     let (old, new) = diverge(
         &mut set,
         "set best:a 5 ex 5000; set best:b 4; multi; persist tags; expire tags 5000; exec; \
-         expire user:a 5000; persist user:b; multi; persist user:a; expire user:b 500; decr stock:a; exec",
+         expire user:a 5000; persist user:b; multi; persist user:a; expire user:b 500; decr stock:a; exec; \
+         multi; set best:c 5 ex 2000; persist best:c; expire best:c 3000; exec",
     );
     set.spawn_agent(old);
     wait_state(&set, "1", "saved");
@@ -393,6 +434,7 @@ fn a_key_ends_with_the_later_expiry_time() {
             .parse::<i64>()
             .unwrap()
     };
+    assert!(ttl("best:c") > 2_000);
     assert!(ttl("best:a") > 4_000 && (1..=900).contains(&ttl("tags")));
     assert!(
         divergence(&set, &["show", "1"])
@@ -608,12 +650,46 @@ fn an_interrupted_merge_does_not_go_on_without_its_ledger() {
     assert_ne!(applied, "");
     let ledgers = commands(&set, new, "keys quorate:merged:*");
     commands(&set, new, &format!("config set maxmemory 0; del {ledgers}"));
-    for _ in 0..2 {
-        let said = divergence(&set, &["merge", "1"]);
+    for words in [
+        &["merge", "1"][..],
+        &["merge", "1", "--dry-run"],
+        &["merge", "1"],
+    ] {
+        let said = divergence(&set, words);
         assert!(said.err.contains("lost the ledger"), "{}", said.err);
     }
     assert_eq!(commands(&set, new, "get n:a"), applied);
     divergence(&set, &["discard", "1"]).ok();
+}
+
+#[test]
+fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let (old, new) = diverge(&mut set, "select 1; incr n:a");
+    set.spawn_agent(old);
+    let tail = wait_state(&set, "1", "saved");
+    set.wait_well();
+    // As if the third node had been cut off with the former primary.
+    let other = 3 - old - new;
+    let slot = quorate_client::slot_of(format!("n{other}.db").as_bytes());
+    let copies = (set.nodes[other].home).join(format!("tails/n{other}-db-{slot:04x}"));
+    std::fs::create_dir_all(&copies).unwrap();
+    let mut copy = std::process::Command::new("cp");
+    run(copy
+        .args(["-r", tail["path"].as_str().unwrap()])
+        .arg(copies))
+    .ok();
+    set.nodes[other].agent = None;
+    set.spawn_agent(other);
+    wait_state(&set, "2", "saved");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("1 merged"));
+    let primary = set.wait_well();
+    commands(&set, primary, "flushdb");
+    divergence(&set, &["merge", "2"]).fails(1, "lost the ledger");
+    assert_eq!(commands(&set, primary, "select 1; get n:a"), "OK 1");
 }
 
 #[test]

@@ -18,6 +18,10 @@ pub(super) const WRITES_FILE: &str = "writes.jsonl";
 pub(super) const UNFINISHED_FILE: &str = "unfinished";
 /// Written last, so a directory without it is an unfinished attempt.
 pub(super) const MANIFEST_FILE: &str = "tail.json";
+/// Tails leave a twentieth of their disk free, up to this much.
+const RESERVE_BYTES_MAX: u64 = 256 << 20;
+/// The free space is checked whenever a file grows by this much, so a small one is always tried.
+const SPACE_CHECK_BYTES: u64 = 256 << 10;
 
 /// Which verdicts to read. Their files have a line for each write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,10 +77,24 @@ pub(super) fn line_of(value: &impl Serialize) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
-/// A private file that appears whole or not at all.
+/// How many bytes tails may still take on a disk. The rest is left to the databases and servers
+/// there, which a full disk would stop.
+pub(super) fn spare_bytes(directory: &Path) -> u64 {
+    match rustix::fs::statvfs(directory) {
+        // Some file systems report no size.
+        Ok(disk) if disk.f_blocks > 0 => {
+            let [free, size] = [disk.f_bavail, disk.f_blocks].map(|it| it * disk.f_frsize);
+            free.saturating_sub((size / 20).min(RESERVE_BYTES_MAX))
+        }
+        _ => u64::MAX,
+    }
+}
+
+/// A private file that appears whole or not at all, and does not fill its disk.
 pub(super) struct NewFile {
     path: PathBuf,
     file: BufWriter<File>,
+    bytes: u64,
 }
 
 impl NewFile {
@@ -90,11 +108,36 @@ impl NewFile {
         Ok(Self {
             path,
             file: BufWriter::new(file),
+            bytes: 0,
         })
     }
 
     pub(super) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let before = self.bytes;
+        self.bytes += bytes.len() as u64;
+        if self.bytes / SPACE_CHECK_BYTES > before / SPACE_CHECK_BYTES {
+            self.check_space(bytes.len() as u64)?;
+        }
         io::Write::write_all(&mut self.file, bytes)
+    }
+
+    fn check_space(&self, next_bytes: u64) -> io::Result<()> {
+        let (needed, why) = match self.path.ends_with(SNAPSHOT_FILE) {
+            // The full sync that follows writes a file of the same size.
+            true => (
+                self.bytes,
+                "a snapshot needs twice its size, for the resync",
+            ),
+            false => (0, "the file does not fit"),
+        };
+        if spare_bytes(self.path.parent().expect("it has a name")) >= needed + next_bytes {
+            return Ok(());
+        }
+        let why = format!(
+            "too little disk space: {why}, and 5 % of the disk stays free, at most {} MiB",
+            RESERVE_BYTES_MAX >> 20
+        );
+        Err(io::Error::new(io::ErrorKind::StorageFull, why))
     }
 
     pub(super) fn commit(mut self) -> io::Result<()> {
@@ -132,7 +175,10 @@ impl TailReader {
     /// A file is missing, unreadable or damaged.
     pub fn open(directory: &Path, listing: Listing) -> io::Result<Self> {
         let manifest = Manifest::read(directory)?;
-        let open = |name| File::open(directory.join(name)).map(BufReader::new);
+        let open = |name| match File::open(directory.join(name)) {
+            Ok(file) => Ok(BufReader::new(file)),
+            Err(error) => Err(io::Error::new(error.kind(), format!("`{name}`: {error}"))),
+        };
         let mut summed = crc32c::Crc32cReader::new(open(WRITES_FILE)?);
         io::copy(&mut summed, &mut io::sink())?;
         if summed.crc32c() != manifest.checksum {

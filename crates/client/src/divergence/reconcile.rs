@@ -65,10 +65,13 @@ impl Tails {
                 .find(|it| it.tail.is_same_tail(&before.report));
             let mut manifest = before.clone();
             let has_worked = match known {
-                Some(known) => manifest.follow(&path, known, service, rules).await,
+                Some(known) => manifest.follow(&path, known, client, service, rules).await,
                 None => false,
             };
             self.store(&path, &before, &manifest);
+            if manifest.is_finished {
+                self.free_short_disk();
+            }
             if !manifest.is_finished && known.is_none_or(|it| it.tail != manifest.report) {
                 result = result.and(client.report_tail(&manifest.report).await.map(drop));
             }
@@ -102,6 +105,7 @@ impl Manifest {
         &mut self,
         path: &Path,
         known: &Divergence,
+        client: &Client,
         service: &impl Service,
         rules: Option<&Path>,
     ) -> bool {
@@ -142,7 +146,9 @@ impl Manifest {
             } else {
                 rules?
             };
-            self.pass(path, order, rules, service).await
+            let needs_ledger =
+                order != DivergenceOrder::Discard && self.needs_ledger(path, client).await?;
+            self.pass(path, order, rules, needs_ledger, service).await
         };
         let passed = passed.await;
         let will_retry = passed
@@ -186,13 +192,35 @@ impl Manifest {
         Ok(history.split_off(older.saturating_sub(1)))
     }
 
+    /// Whether only the leader's ledger knows which of the writes are applied.
+    async fn needs_ledger(&self, path: &Path, client: &Client) -> io::Result<bool> {
+        if std::fs::metadata(path.join(UNFINISHED_FILE)).is_ok_and(|it| it.len() > 0) {
+            return Ok(true);
+        }
+        let (own, all) = (&self.report, client.divergences(None).await);
+        Ok(all
+            .map_err(io::Error::other)?
+            .iter()
+            .any(|Divergence { tail, .. }| {
+                (&tail.shard, tail.range.fork) == (&own.shard, own.range.fork)
+                    && tail.counts.merged > 0
+                    && !tail.is_same_tail(own)
+            }))
+    }
+
     async fn pass<S: Service>(
         &self,
         path: &Path,
         order: DivergenceOrder,
         rules: Rules,
+        needs_ledger: bool,
         service: &S,
     ) -> io::Result<WriteCounts> {
+        if !path.exists() {
+            return Err(refusal(
+                "the tail's directory is gone; put it back, or `discard --force`",
+            ));
+        }
         let (history, fork) = (self.history(service).await?, self.report.range.fork);
         if order != DivergenceOrder::Discard
             && history.first().is_none_or(|it| it.token > fork.token)
@@ -206,6 +234,7 @@ impl Manifest {
             fork: DataPosition::last_common(&self.tenures, &history).filter(|it| *it >= fork),
             tenures: self.tenures.clone(),
             is_dry_run: order == DivergenceOrder::DryRun,
+            needs_ledger,
         };
         let listing = if scope.is_dry_run {
             Listing::Preview

@@ -13,7 +13,7 @@ use quorate_types::{
 };
 use tokio::sync::Notify;
 
-use super::files::{Manifest, NewFile, SNAPSHOT_FILE, WRITES_FILE, line_of};
+use super::files::{Manifest, NewFile, SNAPSHOT_FILE, WRITES_FILE, line_of, spare_bytes};
 
 /// How many closed tails stay for `export`.
 const FINISHED_MAX: usize = 100;
@@ -63,6 +63,8 @@ impl Tails {
                 }
                 Err(error) => {
                     tracing::warn!(path = %path.display(), %error, "ignoring an unfinished or damaged tail");
+                    // A part of a snapshot cannot be loaded, and would never be deleted.
+                    let _ = fs::remove_file(path.join(SNAPSHOT_FILE).with_extension("new"));
                 }
             }
         }
@@ -185,16 +187,14 @@ impl Tails {
         self.added.notify_one();
     }
 
-    /// Deletes old closed tails, or all of them for a tail that has failed before. Returns the
-    /// bytes that are left for it.
-    fn make_room(&self, for_tail: &Path) -> u64 {
+    /// Deletes closed tails, the oldest first, while `is_crowded` holds for the bytes of all tails
+    /// and the number of closed ones. Returns the bytes that stay.
+    fn delete_closed(&self, is_crowded: impl Fn(u64, usize) -> bool) -> u64 {
         let manifests = self.manifests().clone();
         let mut used: u64 = manifests.keys().map(|it| size_of_files(it)).sum();
         let mut finished: Vec<_> = manifests.iter().filter(|(_, it)| it.is_finished).collect();
         finished.sort_by_key(|(_, it)| std::cmp::Reverse(it.report.range.end));
-        while (manifests.contains_key(for_tail)
-            || used > self.limit_bytes / 2
-            || finished.len() >= FINISHED_MAX)
+        while is_crowded(used, finished.len())
             && let Some((path, _)) = finished.pop()
         {
             let bytes = size_of_files(path);
@@ -203,7 +203,22 @@ impl Tails {
                 self.manifests().remove(path);
             }
         }
+        used
+    }
+
+    /// Deletes old closed tails, or all of them for a tail that has failed before. Returns the
+    /// bytes that are left for it.
+    fn make_room(&self, for_tail: &Path) -> u64 {
+        let has_failed = self.manifests().contains_key(for_tail);
+        let used = self.delete_closed(|used, closed| {
+            has_failed || used > self.limit_bytes / 2 || closed >= FINISHED_MAX
+        });
         self.limit_bytes.saturating_sub(used)
+    }
+
+    /// Call it when a tail has been closed. If the disk is short, its replica may need the space.
+    pub(super) fn free_short_disk(&self) {
+        self.delete_closed(|used, _| spare_bytes(&self.directory) < used);
     }
 }
 

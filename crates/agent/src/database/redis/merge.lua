@@ -193,6 +193,8 @@ local function apply(edit)
   if edit.action == 'repeat' and ARGV[edit.first] == 'SET' then unlink_collection(edit.key) end
   if edit.action == 'extend' then return call('PEXPIREAT', edit.key, ARGV[edit.last], 'GT') end
   local expires = edit.expires ~= ''
+  -- The tail sets a time again later, which could not extend a key that has none.
+  if expires and ARGV[edit.first] == 'PERSIST' then return nil end
   if edit.keeps_value then
     if not edit.renews then return nil end
     return expires and call('PEXPIREAT', edit.key, edit.expires, 'GT') or call('PERSIST', edit.key)

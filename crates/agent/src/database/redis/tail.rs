@@ -6,7 +6,7 @@ use quorate_client::divergence::{Blob, Change, TailRange, TailWriter, Write};
 use quorate_client::{DataPosition, FencingToken};
 use quorate_failover::{Role, Tail};
 
-use super::commands::ledger_entry;
+use super::commands::{LEDGER_PREFIX, ledger_entry};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{FENCE, Info, PAUSE, in_time};
 use crate::database::config::RedisConfig;
@@ -132,6 +132,10 @@ impl Source {
                     .token;
                 let mut write = Write::new(DataPosition { token, offset }, changes);
                 write.is_merge = write.changes.iter().any(|it| ledger_entry(it).is_some());
+                // No rule may repeat a ledger's deletion or eviction on the leader.
+                (write.changes.iter_mut())
+                    .filter(|it| !write.is_merge && it.key.0.starts_with(LEDGER_PREFIX.as_bytes()))
+                    .for_each(make_unknown);
                 writes.extend(Some(write).filter(|it| !it.changes.is_empty()));
             }
             let mut changes: Vec<_> = writes.iter_mut().flat_map(|it| &mut it.changes).collect();
