@@ -42,14 +42,14 @@ impl State {
             .collect()
     }
 
-    /// Whether two users may serve some group in common.
-    pub(super) fn are_teammates(&self, one: &Principal, other: &Principal) -> bool {
-        let reaches = |one, other| {
-            self.served_prefixes(other)
-                .iter()
-                .any(|on| self.may_serve(one, on))
-        };
-        reaches(one, other) || reaches(other, one)
+    /// Whether an agent's user has the role for all groups that a node's user may serve. A common
+    /// prefix is not enough: a step or a health check affects all of the node's groups.
+    pub(super) fn may_act_for(&self, agent: &Principal, node: &Principal) -> bool {
+        if self.is_unrestricted(node) {
+            return !self.served_prefixes(agent).is_empty();
+        }
+        let prefixes = self.served_prefixes(node);
+        !prefixes.is_empty() && prefixes.iter().all(|on| self.may_serve(agent, on))
     }
 
     /// The user of a node's session, or else the owner of its name.
@@ -81,7 +81,7 @@ impl State {
         self.access.is_on
             && (self.user_of_agent(node))
                 .zip(self.user_of_node(node))
-                .is_some_and(|(agent, user)| agent != user && !self.are_teammates(agent, user))
+                .is_some_and(|(agent, user)| agent != user && !self.may_act_for(agent, user))
     }
 
     /// Whether a node may hold replicas of a set.
@@ -98,7 +98,7 @@ impl State {
             return false;
         };
         let lacks = |group: &GroupName| !self.may_serve(user, group.as_str());
-        self.are_teammates(user, self.user_of_node(node).unwrap_or(user))
+        self.may_act_for(user, self.user_of_node(node).unwrap_or(user))
             && !matches!(&step.on, StepPlace::Leader(group) if lacks(group))
             && !matches!(&step.after, StepCondition::Follows(group) if lacks(group))
     }

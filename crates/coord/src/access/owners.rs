@@ -146,8 +146,10 @@ impl State {
             Name::Agent(node) => (node, Name::Node(node.clone())),
         };
         let of_sibling = || {
-            self.owner_of(&sibling)
-                .filter(|it| !self.are_teammates(it, user))
+            self.owner_of(&sibling).filter(|other| match name {
+                Name::Node(_) => !self.may_act_for(other, user),
+                Name::Agent(_) => !self.may_act_for(user, other),
+            })
         };
         match self.owner_of(name).or_else(of_sibling) {
             Some(owner) if self.access.is_on && owner != user => Err(Rejection::NameOwned {

@@ -72,6 +72,27 @@ fn name_of_an_agent_stays_with_its_user() {
 }
 
 #[test]
+fn a_common_prefix_lets_no_agent_act_for_another_team_s_node() {
+    let mut w = two_teams();
+    raise(&mut w);
+    for user in ["db", "other"] {
+        w.change("ada", grant(user, role(AccessRole::Node, "shared/")))
+            .unwrap();
+    }
+    try_name(&mut w, "db").unwrap();
+    let offer = Command::OfferSteps {
+        session: w.session("other"),
+        node: node("db"),
+        labels: Default::default(),
+        commands: Default::default(),
+    };
+    assert!(is_owned(&w.by("other", offer.clone())));
+    w.change("ada", grant("other", role(AccessRole::Node, "orders/")))
+        .unwrap();
+    w.by("other", offer).unwrap();
+}
+
+#[test]
 fn name_that_is_unused_for_a_month_is_free_again() {
     let mut w = two_teams();
     raise(&mut w);
