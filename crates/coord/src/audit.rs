@@ -16,13 +16,14 @@ use quorate_record::{
 };
 use quorate_text::{Message, Quantity};
 use quorate_types::{
-    Cause, ChangeNumber, ClusterTime, LogIndex, NAME_BYTES_MAX, NodeName, Phase, Principal, Term,
-    TraceId, WallTime,
+    Cause, ChangeNumber, ClusterTime, LogIndex, NAME_BYTES_MAX, NodeName, Phase, Principal,
+    SessionId, Term, TraceId, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::access::SERVERS;
 use crate::access::approvals::{AskedChange, Decision, WaitingChange};
+use crate::access::effects::reporting_session;
 use crate::command::validate;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
@@ -242,7 +243,7 @@ impl State {
             };
             let on = self
                 .subjects_of(command)
-                .or_else(|| is_foreign().then(Vec::new));
+                .or_else(|| is_foreign().then(|| self.session_subjects(command)));
             cx.notes.order = on.map(|on| (self.describe(command), on));
         }
     }
@@ -253,10 +254,8 @@ impl State {
         let mut on = command.governs()?;
         match command {
             _ if !self.has_planners() => {}
-            Command::RevokeSession { session } => {
-                let node = self.session(*session).and_then(|it| it.node.clone());
-                on.extend(node.map(Subject::Node));
-            }
+            Command::RevokeSession { .. } => on.extend(self.session_subjects(command)),
+            Command::AskForMembers { .. } => on.push(Subject::Servers),
             Command::Decide { change, .. } => {
                 let mut waiting = self.waiting_changes(self.cluster_time);
                 if let Some((_, waiting)) = waiting.find(|it| it.0 == *change) {
@@ -268,13 +267,35 @@ impl State {
         Some(on)
     }
 
+    /// The node and the user of the session that a command ends, or reports for.
+    fn session_subjects(&self, command: &Command) -> Vec<Subject> {
+        let id = match command {
+            Command::RevokeSession { session } => Some(*session),
+            Command::RevokeLease { id, .. } => Some(SessionId(*id)),
+            other => reporting_session(other).map(|it| it.id),
+        };
+        let Some(session) = id.and_then(|it| self.session(it)) else {
+            return Vec::new();
+        };
+        let node = session.node.clone().map(Subject::Node);
+        let user = Subject::User(session.principal.to_string());
+        node.into_iter().chain([user]).collect()
+    }
+
     fn subjects_of_change(&self, waiting: &WaitingChange) -> Vec<Subject> {
         let on = match &waiting.change {
             AskedChange::Command(command) => self.subjects_of(command),
             AskedChange::Members { .. } => None,
         };
-        let by = (self.has_planners()).then(|| Subject::User(waiting.by.to_string()));
-        on.into_iter().flatten().chain(by).collect()
+        if !self.has_planners() {
+            return on.unwrap_or_default();
+        }
+        let mut on = on.unwrap_or_else(|| match &waiting.change {
+            AskedChange::Command(command) => self.session_subjects(command),
+            AskedChange::Members { .. } => vec![Subject::Servers],
+        });
+        on.push(Subject::User(waiting.by.to_string()));
+        on
     }
 
     /// A change that has its approvals, before it is made.
@@ -404,7 +425,7 @@ impl State {
                 envelope.command,
                 Command::Kv { .. } | Command::RevokeLease { .. }
             );
-        let by = match found.changes.first().or(found.keys.first()) {
+        let mut by = match found.changes.first().or(found.keys.first()) {
             Some(Change::Ordered { .. }) => self.user_of(envelope),
             Some(Change::Key { .. }) if is_own_key => self.user_of(envelope),
             // Nobody ordered the others: a session expired, say.
@@ -413,6 +434,18 @@ impl State {
                 servers()
             }
         };
+        // An item names one user. The decision is its approver's, and the effects are of who asked.
+        if let Some(Change::Ordered {
+            approvals: Some(approvals),
+            ..
+        }) = found.changes.first()
+            && self.has_planners()
+            && cx.notes.was_on == self.record.is_on
+        {
+            let approver = std::mem::replace(&mut by, approvals.asked_by.clone());
+            let decision = vec![found.changes.remove(0)];
+            self.add_item(approver, envelope.trace, decision, cx.events);
+        }
         self.add_items(&by, envelope.trace, found, cx.events);
         self.add_items(&servers(), TraceId::default(), unordered, cx.events);
     }
@@ -424,7 +457,15 @@ impl State {
             Command::Auth { caller, .. } if self.has_planners() => caller.as_ref(),
             _ => None,
         };
-        user.and_then(|caller| Principal::new(&caller.user).ok())
+        let named = |user: &str| match Principal::new(user) {
+            // etcd's API takes any name, and this user must not pass for `anonymous`.
+            Err(_) if self.has_planners() => {
+                let escaped = String::from_iter(user.escape_default().take(NAME_BYTES_MAX));
+                Principal::new(&escaped).ok()
+            }
+            valid => valid.ok(),
+        };
+        user.and_then(|caller| named(&caller.user))
             .unwrap_or_else(|| envelope.principal.clone())
     }
 

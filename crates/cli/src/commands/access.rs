@@ -305,9 +305,14 @@ fn check(
     group: &str,
 ) -> anyhow::Result<u8> {
     let mut roles = list.roles.iter().filter(|role| role.user == *user);
-    let by = roles.find(|role| role.grant.allows(action, Some(group)));
+    // Orders about a set of shards take the role only for that set.
+    let needed = match action {
+        Action::Operate if !group.is_empty() => Action::UpdateGroup,
+        other => other,
+    };
+    let by = roles.find(|role| role.grant.allows(needed, Some(group)));
     let by = by.map(|role| &role.grant);
-    let on = reach(if action.is_cluster_wide() { "" } else { group });
+    let on = reach(if needed.is_cluster_wide() { "" } else { group });
     let said = match by {
         Some(grant) => format!(
             "yes: `{user}` is {} of {}",

@@ -49,7 +49,7 @@ enum Verb {
     },
     /// Show everything that was recorded.
     All(When),
-    /// Show who led a group, and what was ordered about it.
+    /// Show who led a group, and the orders that name it.
     Group {
         /// The group.
         group: String,

@@ -253,6 +253,11 @@ pub(crate) fn new_spec(primary: &NodeName, replicas: u32, acks: u32) -> anyhow::
     )
 }
 
+/// Whether a set was made by `redis create`.
+pub(super) fn is_managed(spec: &ShardSpec) -> bool {
+    setting(&spec.group, FIRST_PRIMARY_LABEL).is_some()
+}
+
 async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
     let (set, client) = (Set::new(&args.set.set)?, context.client()?);
     let primary = set.node(&args.primary)?;

@@ -275,3 +275,29 @@ fn a_recorded_key_of_a_group_names_no_user_for_its_election() {
     let led = all.lines().find(|it| it.contains("n1 leads g")).unwrap();
     assert!(!led.contains("(by "), "{all}");
 }
+
+#[test]
+fn at_does_not_answer_nothing_if_the_answer_may_be_in_a_part_that_it_has_not_read() {
+    let cluster = Cluster::start();
+    recorded(&cluster);
+    let run = |words: &str| cluster.run(&Vec::from_iter(words.split(' ')));
+    for words in [
+        "audit record-keys c/",
+        "kv put c/1 a",
+        "audit off",
+        "audit on",
+    ] {
+        run(words).ok();
+    }
+    run("audit key c/1 --at 0s").fails(3, "does not cover");
+
+    run("contend g --create --name n1 --once -- true").ok();
+    let lines = run("audit node n1 -o json").ok();
+    let first: Value = lines.lines().next().unwrap().parse().unwrap();
+    assert!(run("audit node n1 --at 0s").ok().contains("led nothing"));
+    run(&format!(
+        "audit node n1 --at 0s --from-item {}",
+        first["number"]
+    ))
+    .fails(3, "does not cover");
+}

@@ -107,6 +107,7 @@ fn a_team_runs_its_own_shards_and_sees_no_others() {
     teams
         .run("olga", "shards delete jobs")
         .fails(1, "lacks the role");
+    teams.run("ada", "access check olga operate orders/").ok();
     teams.shows("audit user olga", "denied to \"olga\"");
     teams
         .run("ada", "access grant quorate viewer")
@@ -130,6 +131,9 @@ fn each_detour_waits_for_an_approver_who_sees_the_whole_change() {
     std::fs::write(teams.0.directory().join("agent.toml"), config).unwrap();
     let _agent = teams.spawn("db", "agent --config agent.toml");
     teams.shows("op agents", "n1");
+    teams
+        .run("otto", "shards create ledger --count 1 --freshest 2")
+        .ok();
     let lease = teams.run("db", "lease grant 600s").ok();
     let revoke = format!("lease revoke {}", lease.split(' ').nth(2).unwrap());
     let detours = [
@@ -144,6 +148,7 @@ fn each_detour_waits_for_an_approver_who_sees_the_whole_change() {
             r#"["wipe","all-tables"]"#,
         ),
         ("otto", &revoke, r#"user: "db""#),
+        ("otto", "shards change ledger --replicas 4", "W: 1 -> 2"),
         (
             "ada",
             "access require drain --approvals 0",
@@ -168,6 +173,37 @@ fn each_detour_waits_for_an_approver_who_sees_the_whole_change() {
     }
     teams.shows("op show 1", "hunter2");
     assert!(!teams.run("ann", "audit all").ok().contains("hunter2"));
+}
+
+#[test]
+fn an_approved_order_stands_under_what_it_changed_with_the_user_who_asked() {
+    let teams = Teams::start();
+    for words in [
+        "access enable",
+        "access grant bea admin",
+        "audit record-keys config/",
+        "access require revoke-session --approvals 1",
+        "access require remove-member --approvals 1",
+    ] {
+        teams.run("ada", words).ok();
+    }
+    fed(&mut teams.command("ada", "access set-password bea"), "pw").ok();
+    let lease = teams.run("bea", "lease grant 600s").ok();
+    let lease = lease.split(' ').nth(2).unwrap();
+    teams
+        .run("bea", &format!("kv put config/a 1 --lease {lease}"))
+        .ok();
+    assert_ne!(teams.run("ada", &format!("lease revoke {lease}")).code, 0);
+    teams.run("ann", "approvals approve 1").ok();
+    teams.shows("audit key config/a", "was deleted  (by ada)");
+    teams.shows("audit user bea", "ada asked for, approved by ann  (by ann)");
+
+    teams
+        .run("ada", "member add s4 127.0.0.1:9 127.0.0.1:10")
+        .ok();
+    assert_ne!(teams.run("ada", "member remove s4 --yes").code, 0);
+    teams.run("bea", "approvals override 2 --reason late").ok();
+    teams.shows("audit elections", "remove server 4: OVERRIDDEN");
 }
 
 #[test]
@@ -322,8 +358,9 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
             set.write(0, "first");
             run(&mut by("ada", "access require drain --approvals 1")).ok();
             assert_ne!(run(&mut by("otto", "redis remove db n2")).code, 0);
+            run(&mut by("ada", "shards change db --replicas 4")).fails(2, "must wait");
             assert!(
-                run(&mut by("ada", "shards change db --replicas 2"))
+                run(&mut by("ada", "shards change db --replicas 2 --freshest 1"))
                     .err
                     .contains("approve")
             );

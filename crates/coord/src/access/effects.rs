@@ -1,8 +1,8 @@
 //! The approvals that a command needs, by what it would do (docs/guides/access.md#approvals).
 
 use quorate_types::{
-    AccessRole, Action, ApprovalRule, DeposeQuorum, GroupName, GroupSpec, OperationPlan,
-    OverduePolicy, SessionId, SessionKey, ShardOrder, StepCondition,
+    AccessRole, Action, ApprovalRule, DeposeQuorum, ElectionPolicy, GroupName, GroupSpec,
+    OperationPlan, OverduePolicy, SessionId, SessionKey, ShardOrder, StepCondition,
 };
 
 use super::AccessChange;
@@ -165,13 +165,22 @@ impl State {
                 let old = self.shard_spec(set).unwrap_or(spec);
                 // With fewer replicas, fewer must confirm a write too.
                 let shrinks = spec.replicas < old.replicas;
+                // With a fixed number of answers, more replicas raise W. Polls can then miss the
+                // writes of clients that still wait for the old W, as those of Redis do.
+                let has_fixed_answers = matches!(
+                    spec.group.policy,
+                    ElectionPolicy::Freshest {
+                        answers_min: Some(_)
+                    }
+                );
+                let raises_acks = has_fixed_answers && spec.replicas > old.replicas;
                 let evicts = shrinks
                     || spec.group.require != old.group.require
                     || spec.spread != old.spread
                     || spec.away_max_ms < old.away_max_ms;
                 [
                     only_if(
-                        shrinks || self.may_cut_tenure(&envelope.command),
+                        shrinks || raises_acks || self.may_cut_tenure(&envelope.command),
                         Action::ForcedTransfer,
                     ),
                     only_if(evicts, Action::Drain),
@@ -193,6 +202,10 @@ impl State {
             }
             Command::RevokeLease { .. } => {
                 only_if(self.ends_foreign_lease(envelope), Action::RevokeSession)
+            }
+            // The report of another copy revokes its leader's tenure.
+            Command::Shards(ShardCommand::Report { .. }) if self.reports_for_another(envelope) => {
+                vec![Action::Operate, Action::ForcedTransfer]
             }
             // A report in another's name can skip a step, or finish the move of a shard.
             _ if self.reports_for_another(envelope) => vec![Action::Operate],
@@ -217,8 +230,7 @@ impl State {
     fn may_cut_tenure(&self, command: &Command) -> bool {
         // A replica set polls under any policy.
         let polls = |name: &GroupName, spec: &GroupSpec| {
-            spec.policy != quorate_types::ElectionPolicy::Priority
-                || self.membership(name).is_some()
+            spec.policy != ElectionPolicy::Priority || self.membership(name).is_some()
         };
         // Created anew, a group that polls could elect a stale node.
         let is_protected = |name: &GroupName| {

@@ -13,6 +13,7 @@ use crate::access::effects::reporting_session;
 use crate::command::Command;
 use crate::kv::{AuthChange, KeyRange};
 use crate::operations::command::OperationCommand;
+use crate::shards::sets::acks_of;
 use crate::state::State;
 
 /// Keeps an item of the audit log within one message, beside its subjects.
@@ -148,6 +149,7 @@ impl State {
                 [
                     Field::changed(&without_group(&old), &without_group(spec)),
                     of_spec_change(&old.group, &spec.group),
+                    of_acks_change(&old, spec),
                 ]
                 .concat()
             }
@@ -196,4 +198,10 @@ impl State {
         });
         fields.into_iter().flatten().collect()
     }
+}
+
+/// W follows from two other settings, so a change of it would be easy to miss.
+fn of_acks_change(old: &ShardSpec, new: &ShardSpec) -> Vec<Field> {
+    let (old, new) = (acks_of(old), acks_of(new));
+    Vec::from_iter((old != new).then(|| Field::replacing("W", &old, &new)))
 }

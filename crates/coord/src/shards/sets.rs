@@ -136,7 +136,7 @@ impl SetStore {
 
 /// How many replicas besides the leader have each acknowledged write: a majority in all, unless the
 /// policy names the number of answers.
-pub(super) fn acks_of(spec: &ShardSpec) -> u32 {
+pub(crate) fn acks_of(spec: &ShardSpec) -> u32 {
     match spec.group.policy {
         ElectionPolicy::Freshest {
             answers_min: Some(answers),

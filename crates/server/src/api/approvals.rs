@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use quorate_consensus::{Member, MemberChange, Standing};
+use quorate_consensus::{Configuration, Member, MemberChange, Standing};
 use quorate_coord as coord;
 use quorate_coord::{Command, Reply};
 use quorate_text::{Field, Message};
-use quorate_types::{Action, Principal, ReplicaId, WallTime};
+use quorate_types::{Action, Principal, WallTime};
 use quorate_wire::api::{self, ApiError, Caller};
 
 use super::convert::unexpected;
@@ -27,62 +27,69 @@ fn action_of_update(old: &Member, new: &Member) -> Action {
     }
 }
 
-fn describe_update(id: ReplicaId, old: &Member, new: &Member) -> String {
+fn detailed(summary: String, fields: Vec<Field>) -> String {
     let what = Message::Detailed {
-        summary: Box::new(Message::Verbatim {
-            value: format!("update server {id}"),
-        }),
-        fields: Field::changed(old, new),
+        summary: Box::new(Message::Verbatim { value: summary }),
+        fields,
         omitted: 0,
     };
     what.render()
 }
 
+/// A change of the members in words, with all its values.
+fn describe(change: &MemberChange, known: &Configuration) -> String {
+    let update = |id, old, new| detailed(format!("update server {id}"), Field::changed(old, new));
+    match change {
+        MemberChange::AddLearner {
+            id,
+            member,
+            is_witness,
+        } => {
+            let kind = if *is_witness { "witness" } else { "server" };
+            let id = id.map(|it| Field::new("id", &it));
+            let fields = id.into_iter().chain(Field::chosen(member)).collect();
+            detailed(format!("add a {kind}"), fields)
+        }
+        MemberChange::Promote { id } => format!("make server {id} a voter"),
+        MemberChange::Remove { id } => format!("remove server {id}"),
+        MemberChange::Replace { old, new } => format!("replace server {old} by server {new}"),
+        MemberChange::Update { id, member } => {
+            update(id, known.members.get(id).unwrap_or(member), member)
+        }
+        MemberChange::UpdateIfUnchanged { id, old, member } => update(id, old, member),
+        MemberChange::Reshape { shape } => format!("change the quorums to {shape:?}"),
+        MemberChange::Drain { id, is_forced } => {
+            let how = if *is_forced { " by force" } else { "" };
+            format!("drain server {id}{how}")
+        }
+        MemberChange::Undrain { id } => format!("undrain server {id}"),
+        MemberChange::Prefer { regions } => format!("prefer a leader in the regions {regions:?}"),
+    }
+}
+
 impl ApiState {
-    /// What a change of the members does, for approvals.
-    fn described(&self, change: &MemberChange) -> (Action, String) {
-        let known = Arc::clone(&self.membership.borrow());
-        let state = &self.publisher.version().state;
+    /// The action whose approvals a change of the members needs.
+    fn action_of(&self, change: &MemberChange) -> Action {
         match change {
-            MemberChange::Remove { id } => (Action::RemoveMember, format!("remove server {id}")),
-            MemberChange::Replace { old, new } => {
-                let what = format!("replace server {old} by server {new}");
-                (Action::RemoveMember, what)
+            MemberChange::Remove { .. } | MemberChange::Replace { .. } => Action::RemoveMember,
+            MemberChange::Reshape { .. } => Action::Reshape,
+            _ if !self.publisher.version().state.has_planners() => Action::ChangeMembers,
+            MemberChange::UpdateIfUnchanged { old, member, .. } => action_of_update(old, member),
+            MemberChange::Promote { .. } => Action::Reshape,
+            MemberChange::AddLearner { member, .. } if member.standing == Standing::Promoted => {
+                Action::Reshape
             }
-            MemberChange::Reshape { shape } => {
-                (Action::Reshape, format!("change the quorums to {shape:?}"))
-            }
-            MemberChange::Update { id, member } if let Some(old) = known.members().get(id) => {
-                (Action::ChangeMembers, describe_update(*id, old, member))
-            }
-            MemberChange::UpdateIfUnchanged { id, old, member } => (
-                action_of_update(old, member),
-                describe_update(*id, old, member),
-            ),
-            other => {
-                let adds_voter = match other {
-                    MemberChange::AddLearner { member, .. } => {
-                        member.standing == Standing::Promoted
-                    }
-                    _ => matches!(other, MemberChange::Promote { .. }),
-                };
-                let action = match adds_voter && state.has_planners() {
-                    true => Action::Reshape,
-                    false => Action::ChangeMembers,
-                };
-                let change = serde_json::json!(other);
-                (action, format!("change the servers: {change}"))
-            }
+            _ => Action::ChangeMembers,
         }
     }
 
     /// The command that asks whether a change of the members needs approvals. If it does, the
     /// command is refused, and the change waits.
     pub(crate) fn ask_for_members(&self, change: &MemberChange) -> Command {
-        let (action, what) = self.described(change);
+        let known = Arc::clone(&self.membership.borrow());
         Command::AskForMembers {
-            action,
-            what,
+            action: self.action_of(change),
+            what: describe(change, &known.configuration),
             change: serde_json::to_string(change).expect("a change of the members has a JSON form"),
         }
     }

@@ -157,7 +157,8 @@ impl Keeper {
                     self.exchange.view.expired_at_level2.send_replace(time);
                     expired = expired.max(time);
                 }
-                // Once a lost item has expired, the log begins after it.
+                // Once a lost item has expired, the log begins after it. Otherwise its alert would
+                // last until it is no longer among the newest items.
                 until = until.max(items.end);
             }
         }

@@ -125,17 +125,18 @@ pub(super) async fn show(
         Ok(())
     };
     read_lines(client, from..range.end, about, follow).await?;
-    if newest.is_empty() && !has_all {
+    let is_group = matches!(about, Some(Subject::Group(_)));
+    let is_open = |line: &Line| line.facts.token.is_some();
+    // That one tenure has ended says nothing about other groups.
+    if !has_all && !newest.values().any(|it| is_open(it) || is_group) {
         return Err(unknown("it has no tenure of it before that time"));
     }
     note_outage(client, from..range.end, at).await?;
-    let is_group = matches!(about, Some(Subject::Group(_)));
     if !is_group && !has_all {
         output::note(
             "note: tenures that began before the first item, or while the log was off, are not shown",
         );
     }
-    let is_open = |line: &Line| line.facts.token.is_some();
     newest
         .values()
         .filter(|it| is_open(it) || is_group)

@@ -254,6 +254,8 @@ pub(super) async fn show(
         // What came before a gap may have been undone in it.
         (range.start, has_all) = leaders::covered_from(&client, range.clone(), at).await?;
     }
+    // The last change may have come before the log, or before the key was recorded.
+    has_all &= when.at.is_none() || range.start == 0;
     let mut last = None;
     let take = |line: Line| {
         // An item without a time may be of any.
