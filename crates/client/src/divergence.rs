@@ -16,7 +16,7 @@ pub use quorate_merge::{
     Blob, Change, Edit, Effect, Found, KeyFilter, Outcome, Plan, Proposal, Rules, RulesError, Step,
     Strategy, Verdict, Write,
 };
-use quorate_types::{DataPosition, ShardKey};
+use quorate_types::{DataPosition, FencingToken, ShardKey};
 pub use quorate_types::{
     Divergence, DivergenceOrder, TailRange, TailReport, TailState, WriteCounts,
 };
@@ -36,10 +36,10 @@ pub struct Scope {
     pub tenures: Vec<DataPosition>,
     /// Whether nothing may be stored.
     pub is_dry_run: bool,
-    /// Whether an interrupted merge, or that of another copy, may have applied some of the writes.
-    /// A database that can lose its ledger must refuse the pass if that has happened.
+    /// Up to this tenure, an earlier merge of this or another copy may have applied writes. A
+    /// database must refuse the pass if it has lost their ledger.
     #[serde(default)]
-    pub needs_ledger: bool,
+    pub needs_ledger: Option<FencingToken>,
 }
 
 impl Scope {

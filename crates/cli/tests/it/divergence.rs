@@ -267,6 +267,26 @@ fn a_snapshot_leaves_room_for_the_resync_and_fills_no_disk() {
 }
 
 #[test]
+fn a_replica_rejoins_once_a_tail_that_its_short_disk_refuses_is_discarded() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let tails = set.nodes[0].home.join("tails");
+    let Some(_mounted) = Small::mount(&tails, "20m") else {
+        eprintln!("SKIPPED: mounting a tmpfs needs root; the short disk was not tested");
+        return;
+    };
+    // Less than the reserve stays free.
+    std::fs::write(tails.join("filler"), vec![0; (20 << 20) - (600 << 10)]).unwrap();
+    let (old, _) = diverge(&mut set, &format!("set big {}", "x".repeat(300 << 10)));
+    set.spawn_agent(old);
+    wait_state(&set, "1", "unsaved");
+    divergence(&set, &["discard", "1"]).ok();
+    set.wait_well();
+}
+
+#[test]
 fn the_deletion_of_a_ledger_is_held_under_any_rule() {
     if !has_redis() {
         return;
@@ -668,7 +688,7 @@ fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
         return;
     }
     let mut set = start("", "");
-    let (old, new) = diverge(&mut set, "select 1; incr n:a");
+    let (old, new) = diverge(&mut set, "select 1; incr n:a; decr stock:a");
     set.spawn_agent(old);
     let tail = wait_state(&set, "1", "saved");
     set.wait_well();
@@ -688,7 +708,9 @@ fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
     assert!(divergence(&set, &["merge", "1"]).ok().contains("1 merged"));
     let primary = set.wait_well();
     commands(&set, primary, "flushdb");
-    divergence(&set, &["merge", "2"]).fails(1, "lost the ledger");
+    for id in ["2", "1", "2"] {
+        divergence(&set, &["merge", id]).fails(1, "lost the ledger");
+    }
     assert_eq!(commands(&set, primary, "select 1; get n:a"), "OK 1");
 }
 

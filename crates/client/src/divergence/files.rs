@@ -64,6 +64,11 @@ impl Manifest {
         )?)?)
     }
 
+    /// Whether writes or a snapshot were saved.
+    pub(super) fn has_data(&self) -> bool {
+        self.checksum != 0
+    }
+
     pub(super) fn write(&self, directory: &Path) -> io::Result<()> {
         let mut file = NewFile::create(directory.join(MANIFEST_FILE))?;
         file.append(&line_of(self)?)?;

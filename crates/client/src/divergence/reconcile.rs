@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_merge::{Merger, Rules};
-use quorate_types::{DataPosition, Divergence, DivergenceOrder, TailState, WriteCounts};
+use quorate_types::{
+    DataPosition, Divergence, DivergenceOrder, FencingToken, TailState, WriteCounts,
+};
 
 use super::files::{Listing, Manifest, NewFile, TailReader, UNFINISHED_FILE, line_of};
 use super::tails::shortened;
@@ -146,8 +148,10 @@ impl Manifest {
             } else {
                 rules?
             };
-            let needs_ledger =
-                order != DivergenceOrder::Discard && self.needs_ledger(path, client).await?;
+            let needs_ledger = match order {
+                DivergenceOrder::Discard => None,
+                _ => self.needs_ledger(path, client).await?,
+            };
             self.pass(path, order, rules, needs_ledger, service).await
         };
         let passed = passed.await;
@@ -192,20 +196,31 @@ impl Manifest {
         Ok(history.split_off(older.saturating_sub(1)))
     }
 
-    /// Whether only the leader's ledger knows which of the writes are applied.
-    async fn needs_ledger(&self, path: &Path, client: &Client) -> io::Result<bool> {
+    /// The tail's last position in each tenure, also in a last one without writes. So a merge
+    /// makes the ledger that another copy expects by this one's range.
+    fn all_tenures(&self) -> Vec<DataPosition> {
+        let (mut tenures, end) = (self.tenures.clone(), self.report.range.end);
+        tenures.extend(Some(end).filter(|it| self.tenures.iter().all(|own| own.token < it.token)));
+        tenures
+    }
+
+    /// The last tenure whose writes an earlier merge may have entered in the leader's ledger.
+    async fn needs_ledger(&self, path: &Path, client: &Client) -> io::Result<Option<FencingToken>> {
+        let own = &self.report;
         if std::fs::metadata(path.join(UNFINISHED_FILE)).is_ok_and(|it| it.len() > 0) {
-            return Ok(true);
+            return Ok(Some(own.range.end.token));
         }
-        let (own, all) = (&self.report, client.divergences(None).await);
-        Ok(all
-            .map_err(io::Error::other)?
-            .iter()
-            .any(|Divergence { tail, .. }| {
-                (&tail.shard, tail.range.fork) == (&own.shard, own.range.fork)
-                    && tail.counts.merged > 0
-                    && !tail.is_same_tail(own)
-            }))
+        let all = client.divergences(None).await.map_err(io::Error::other)?;
+        // This tail counts too: merging it again would make a new ledger, and so hide the loss.
+        let merged = all.iter().map(|it| &it.tail).filter(|it| {
+            (&it.shard, it.range.fork) == (&own.shard, own.range.fork) && it.counts.merged > 0
+        });
+        // Tails that end in different tenures may share only the fork's.
+        let shared = merged.map(|other| {
+            let mut tokens = self.all_tenures().into_iter().map(|it| it.token);
+            (tokens.find(|it| *it == other.range.end.token)).unwrap_or(own.range.fork.token)
+        });
+        Ok(shared.max())
     }
 
     async fn pass<S: Service>(
@@ -213,7 +228,7 @@ impl Manifest {
         path: &Path,
         order: DivergenceOrder,
         rules: Rules,
-        needs_ledger: bool,
+        needs_ledger: Option<FencingToken>,
         service: &S,
     ) -> io::Result<WriteCounts> {
         if !path.exists() {
@@ -232,7 +247,7 @@ impl Manifest {
         let scope = Scope {
             shard: self.report.shard.clone(),
             fork: DataPosition::last_common(&self.tenures, &history).filter(|it| *it >= fork),
-            tenures: self.tenures.clone(),
+            tenures: self.all_tenures(),
             is_dry_run: order == DivergenceOrder::DryRun,
             needs_ledger,
         };
@@ -334,7 +349,12 @@ impl<T: Target> Pass<T> {
         }
         for verdict in self.merger.finish(verdicts) {
             verdict.outcome.count(&mut self.counts);
-            self.verdicts.append(&line_of(&verdict)?)?;
+            // A retry would load the leader with the whole pass, and fail at the same place.
+            self.verdicts.append(&line_of(&verdict)?).map_err(|why| {
+                refusal(format!(
+                    "write the outcomes: {why}; some writes may be applied: free space, and order again"
+                ))
+            })?;
         }
         Ok(())
     }

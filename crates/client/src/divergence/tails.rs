@@ -156,7 +156,7 @@ impl Tails {
     /// Reports a tail that this node is configured not to save.
     pub fn note_dropped(&self, shard: &ShardKey, range: TailRange) {
         self.manifests().retain(|_, it| {
-            !it.is_finished || it.report.state != TailState::Dropped || it.checksum != 0
+            !it.is_finished || it.report.state != TailState::Dropped || it.has_data()
         });
         self.note(
             shard,
@@ -187,18 +187,18 @@ impl Tails {
         self.added.notify_one();
     }
 
-    /// Deletes closed tails, the oldest first, while `is_crowded` holds for the bytes of all tails
-    /// and the number of closed ones. Returns the bytes that stay.
-    fn delete_closed(&self, is_crowded: impl Fn(u64, usize) -> bool) -> u64 {
+    /// Deletes closed tails, the oldest first. `is_due` gets each one, the bytes of all tails, and
+    /// the number of closed ones. Returns the bytes that stay.
+    fn delete_closed(&self, is_due: impl Fn(&Manifest, u64, usize) -> bool) -> u64 {
         let manifests = self.manifests().clone();
         let mut used: u64 = manifests.keys().map(|it| size_of_files(it)).sum();
         let mut finished: Vec<_> = manifests.iter().filter(|(_, it)| it.is_finished).collect();
         finished.sort_by_key(|(_, it)| std::cmp::Reverse(it.report.range.end));
-        while is_crowded(used, finished.len())
-            && let Some((path, _)) = finished.pop()
-        {
+        while let Some((path, manifest)) = finished.pop() {
             let bytes = size_of_files(path);
-            if fs::remove_dir_all(path).is_ok() || !path.exists() {
+            if is_due(manifest, used, finished.len() + 1)
+                && (fs::remove_dir_all(path).is_ok() || !path.exists())
+            {
                 used = used.saturating_sub(bytes);
                 self.manifests().remove(path);
             }
@@ -210,7 +210,7 @@ impl Tails {
     /// bytes that are left for it.
     fn make_room(&self, for_tail: &Path) -> u64 {
         let has_failed = self.manifests().contains_key(for_tail);
-        let used = self.delete_closed(|used, closed| {
+        let used = self.delete_closed(|_, used, closed| {
             has_failed || used > self.limit_bytes / 2 || closed >= FINISHED_MAX
         });
         self.limit_bytes.saturating_sub(used)
@@ -218,7 +218,8 @@ impl Tails {
 
     /// Call it when a tail has been closed. If the disk is short, its replica may need the space.
     pub(super) fn free_short_disk(&self) {
-        self.delete_closed(|used, _| spare_bytes(&self.directory) < used);
+        // A tail that was never saved takes no space, and its manifest lets the copy resync.
+        self.delete_closed(|it, used, _| it.has_data() && spare_bytes(&self.directory) < used);
     }
 }
 

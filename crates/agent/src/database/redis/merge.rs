@@ -89,16 +89,18 @@ async fn run(connection: &mut Connection, pipeline: Pipeline) -> io::Result<Fram
     }
 }
 
-/// Every merge gives the ledger of its fork's tenure an id, so a missing one was lost.
-async fn check_ledger(connection: &mut Connection, scope: &Scope) -> io::Result<()> {
-    let fork = scope.tenures.first().copied().unwrap_or_default();
-    let mut pipeline = Pipeline::default();
-    pipeline.push(&["HEXISTS", &ledger_key(scope.shard.id, fork.token), "0"]);
-    if matches!(run(connection, pipeline).await?, Frame::Integer(1)) {
-        return Ok(());
+/// Every merge gives the ledgers of all its tenures an id, so a missing one was lost.
+async fn check_ledgers(connection: &mut Connection, scope: &Scope) -> io::Result<()> {
+    let tokens = scope.tenures.iter().map(|it| it.token);
+    for token in tokens.filter(|it| Some(*it) <= scope.needs_ledger) {
+        let mut pipeline = Pipeline::default();
+        pipeline.push(&["HEXISTS", &ledger_key(scope.shard.id, token), "0"]);
+        if !matches!(run(connection, pipeline).await?, Frame::Integer(1)) {
+            let why = "the leader has lost the ledger of an earlier merge, so writes could be applied twice; compare `export` with the data, then `discard`";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        }
     }
-    let why = "the leader has lost the ledger of an earlier merge of these writes, so they could be applied twice; compare `export` with the data, then `discard`";
-    Err(io::Error::new(io::ErrorKind::InvalidInput, why))
+    Ok(())
 }
 
 impl Service for RedisService {
@@ -132,9 +134,7 @@ impl Service for RedisService {
         );
         load.push(&["SCRIPT", "LOAD", &script]);
         let script = text_of(&run(&mut connection, load).await?);
-        if scope.needs_ledger {
-            check_ledger(&mut connection, &scope).await?;
-        }
+        check_ledgers(&mut connection, &scope).await?;
         Ok(RedisTarget {
             config: self.config.clone(),
             primary,
