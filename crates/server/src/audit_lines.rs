@@ -4,7 +4,7 @@ mod facts;
 
 use quorate_record::{Approvals, Change, Item, ItemError, Move, Moved, Subject};
 use quorate_text::Text;
-use quorate_types::{Cause, Principal};
+use quorate_types::Cause;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
@@ -47,6 +47,32 @@ fn subjects<S: Serializer>(on: &[Subject], to: S) -> Result<S::Ok, S::Error> {
     }))
 }
 
+/// How a line shows messages and users' names.
+#[derive(Clone, Copy)]
+enum Style {
+    ForPeople,
+    /// Verifiers of every release compare exported lines with their item, so this never changes.
+    Exported,
+}
+
+impl Style {
+    fn message(self, text: &Text) -> String {
+        match self {
+            Self::ForPeople => text.render(),
+            Self::Exported => text.as_stored().to_owned(),
+        }
+    }
+
+    /// A name of several words is quoted, or it could pass for another line or another user.
+    fn name(self, name: &str) -> String {
+        let is_word = !name.contains(|it: char| it.is_whitespace() || "\"(),".contains(it));
+        match self {
+            Self::ForPeople if !is_word => format!("{name:?}"),
+            _ => name.to_owned(),
+        }
+    }
+}
+
 fn why(cause: Cause) -> &'static str {
     match cause {
         Cause::Released => "it released the group",
@@ -66,12 +92,12 @@ fn why(cause: Cause) -> &'static str {
     }
 }
 
-fn moved(found: &Move) -> String {
+fn moved(found: &Move, style: Style) -> String {
     let node = match &found.node {
-        Some(node) => node.to_string(),
+        Some(node) => style.name(node.as_str()),
         None => "nobody".to_owned(),
     };
-    let (group, tenure) = (&found.group, found.tenure);
+    let (group, tenure) = (style.name(found.group.as_str()), found.tenure);
     match found.moved {
         Moved::Began { token } => {
             format!("{node} leads {group} under tenure {tenure} with token {token}")
@@ -91,7 +117,7 @@ fn names<T: ToString>(names: impl Iterator<Item = T>) -> String {
 }
 
 /// Who allowed a change.
-fn allowed(approvals: &Approvals) -> String {
+fn allowed(approvals: &Approvals, style: Style) -> String {
     let Approvals {
         change,
         asked_by,
@@ -100,8 +126,12 @@ fn allowed(approvals: &Approvals) -> String {
     } = approvals;
     let approved = match approved_by.as_slice() {
         [] => "approved by nobody".to_owned(),
-        users => format!("approved by {}", names(users.iter().map(Principal::as_str))),
+        users => format!(
+            "approved by {}",
+            names(users.iter().map(|it| style.name(it.as_str())))
+        ),
     };
+    let asked_by = style.name(asked_by.as_str());
     let asked = format!("change {change}, which {asked_by} asked for, {approved}");
     match overridden {
         Some(reason) => format!("OVERRIDDEN {asked}: {reason:?}"),
@@ -122,7 +152,7 @@ pub fn lines(
     item: &Item,
 ) -> Result<impl DoubleEndedIterator<Item = Line> + ExactSizeIterator, ItemError> {
     let parts = parts(item)?.into_iter();
-    Ok(parts.map(move |part| line(number, item, &part, Text::render)))
+    Ok(parts.map(move |part| line(number, item, &part, Style::ForPeople)))
 }
 
 fn parts(item: &Item) -> Result<Vec<Part<'_>>, ItemError> {
@@ -138,14 +168,14 @@ fn parts(item: &Item) -> Result<Vec<Part<'_>>, ItemError> {
     Ok(parts)
 }
 
-fn line(number: u64, item: &Item, part: &Part<'_>, show: fn(&Text) -> String) -> Line {
+fn line(number: u64, item: &Item, part: &Part<'_>, style: Style) -> Line {
     let (facts, (what, on)) = match part {
-        Part::Change(change) => (Facts::of(item, change), describe(item, change, show)),
+        Part::Change(change) => (Facts::of(item, change), describe(item, change, style)),
         Part::Move(found) => {
             let group = Subject::Group(found.group.clone());
             let node = found.node.clone().map(Subject::Node);
             let on = [group].into_iter().chain(node).collect();
-            (Facts::of_move(found), (moved(found), on))
+            (Facts::of_move(found), (moved(found, style), on))
         }
     };
     Line {
@@ -161,7 +191,8 @@ fn line(number: u64, item: &Item, part: &Part<'_>, show: fn(&Text) -> String) ->
 }
 
 /// A change in words, and what it concerns.
-fn describe(item: &Item, change: &Change, show: fn(&Text) -> String) -> (String, Vec<Subject>) {
+fn describe(item: &Item, change: &Change, style: Style) -> (String, Vec<Subject>) {
+    let show = |text| style.message(text);
     let of_servers = |what: String| (what, vec![Subject::Servers]);
     match change {
         Change::Ordered {
@@ -170,7 +201,7 @@ fn describe(item: &Item, change: &Change, show: fn(&Text) -> String) -> (String,
             approvals,
         } => match approvals {
             Some(approvals) => (
-                format!("{}: {}", show(what), allowed(approvals)),
+                format!("{}: {}", show(what), allowed(approvals, style)),
                 on.clone(),
             ),
             None => (show(what), on.clone()),
@@ -192,7 +223,11 @@ fn describe(item: &Item, change: &Change, show: fn(&Text) -> String) -> (String,
             node.iter().cloned().map(Subject::Node).collect(),
         ),
         Change::SessionEnded { node, cause } => (
-            format!("the session of {node} ended: {}", why(*cause)),
+            format!(
+                "the session of {} ended: {}",
+                style.name(node.as_str()),
+                why(*cause)
+            ),
             vec![Subject::Node(node.clone())],
         ),
         Change::Key { key, is_deleted } => {
@@ -207,10 +242,9 @@ fn describe(item: &Item, change: &Change, show: fn(&Text) -> String) -> (String,
     }
 }
 
-/// The changes of an item for an exported file. Verifiers of every release compare these with the
-/// item, so messages keep their stored form.
+/// The changes of an item for an exported file.
 pub fn texts(number: u64, item: &Item) -> Result<Vec<String>, ItemError> {
-    let text = |part: &Part<'_>| line(number, item, part, |it| it.as_stored().to_owned()).text();
+    let text = |part: &Part<'_>| line(number, item, part, Style::Exported).text_in(Style::Exported);
     Ok(parts(item)?.iter().map(text).collect())
 }
 
@@ -231,9 +265,13 @@ impl Line {
     /// Its time, its change, and who ordered that.
     #[must_use]
     pub fn text(&self) -> String {
+        self.text_in(Style::ForPeople)
+    }
+
+    fn text_in(&self, style: Style) -> String {
         let by = match self.by.as_str() {
             "quorate" => String::new(),
-            by => format!("  (by {by})"),
+            by => format!("  (by {})", style.name(by)),
         };
         let at = match self.at_ms {
             0 => "at an unknown time".to_owned(),

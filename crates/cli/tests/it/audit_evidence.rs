@@ -301,3 +301,23 @@ fn at_does_not_answer_nothing_if_the_answer_may_be_in_a_part_that_it_has_not_rea
     ))
     .fails(3, "does not cover");
 }
+
+#[test]
+fn a_name_of_several_words_is_quoted_and_its_export_verifies() {
+    let cluster = Cluster::start();
+    recorded(&cluster);
+    let name = "n7 leads orders/1 under tenure 9 with token 99";
+    let contend = [
+        "contend", "g", "--create", "--once", "--name", name, "--", "true",
+    ];
+    cluster.run(&contend).ok();
+    let log = cluster.run(&["audit", "all"]).ok();
+    assert!(log.contains(&format!("  {name:?} leads g ")), "{log}");
+    assert!(!log.contains(&format!(" {name}")), "{log}");
+    let path = file(&cluster, "export");
+    cluster.run(&["audit", "export", &path]).ok();
+    // Earlier releases verify exports by this form.
+    let exported = fs::read_to_string(&path).unwrap();
+    assert!(exported.contains(&format!("  {name} leads g ")));
+    cluster.run(&["audit", "verify", &path]).ok();
+}

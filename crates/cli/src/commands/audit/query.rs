@@ -249,13 +249,10 @@ pub(super) async fn show(
         }
     }
     let wants_leader = when.at.is_some() && about == Some(Subject::Servers);
-    let mut has_all = true;
     if let Some(at) = when.at {
         // What came before a gap may have been undone in it.
-        (range.start, has_all) = leaders::covered_from(&client, range.clone(), at).await?;
+        range.start = leaders::covered_from(&client, range.clone(), at).await?.0;
     }
-    // The last change may have come before the log, or before the key was recorded.
-    has_all &= when.at.is_none() || range.start == 0;
     let mut last = None;
     let take = |line: Line| {
         // An item without a time may be of any.
@@ -269,13 +266,15 @@ pub(super) async fn show(
     read_lines(&client, range, about.as_ref(), take).await?;
     match last {
         Some(line) if when.at.is_some() => print(context, &line)?,
-        None if wants_leader || !has_all => {
+        // The last change may have come before the log, or in a gap.
+        None if when.at.is_some() => {
             return Err(leaders::unknown("it has no such item before it"));
         }
         None if context.format() == Format::Table => output::line(match log.is_on {
             true => "nothing was recorded about it",
             false => "nothing was recorded about it: `quorate audit on` turns the audit log on",
         })?,
+        None if !log.is_on => output::note("note: the audit log is off"),
         _ => {}
     }
     Ok(0)
