@@ -140,15 +140,19 @@ impl AccessStore {
     }
 }
 
-/// Whether somebody would still be an administrator who can certainly log in: with a password, or
-/// as the caller just did.
-fn has_admin(auth: &AuthStore, caller: &str) -> bool {
-    auth.users().any(|(name, user)| {
-        user.roles.contains(ROOT) && (user.password.is_some() || name == caller)
-    })
-}
-
 impl State {
+    /// Whether somebody would still be an administrator who can certainly log in: with a password,
+    /// or as the caller just did.
+    fn has_admin(&self, auth: &AuthStore, caller: &str) -> bool {
+        // etcd's API takes any name, but access control accepts only principals.
+        let is_usable = |name| !self.has_planners() || Principal::new(name).is_ok();
+        auth.users().any(|(name, user)| {
+            user.roles.contains(ROOT)
+                && (user.password.is_some() || name == caller)
+                && is_usable(name)
+        })
+    }
+
     /// Users of the key space, their roles and permissions.
     #[must_use]
     pub fn auth(&self) -> &AuthStore {
@@ -284,7 +288,7 @@ impl State {
             }
             AccessChange::Enable { .. } if self.access.is_on => false,
             AccessChange::Enable { token_key } => {
-                if !has_admin(&self.auth, caller.as_str()) {
+                if !self.has_admin(&self.auth, caller.as_str()) {
                     return Err(Rejection::NoAdmin);
                 }
                 self.access.turned_auth_on = self.auth.turn_on(token_key);
@@ -377,7 +381,7 @@ impl State {
             // The servers themselves act as this user.
             let is_needed = name == ROOT && self.auth.is_enabled();
             let checks_lockout = self.access.is_on || is_needed && self.has_planners();
-            if checks_lockout && (is_needed || !has_admin(&auth, caller.as_str())) {
+            if checks_lockout && (is_needed || !self.has_admin(&auth, caller.as_str())) {
                 return Err(Rejection::NoAdmin);
             }
             self.auth = auth;
@@ -411,7 +415,7 @@ impl State {
         if self.access.is_on {
             let caller = caller.map_or("", |caller| &caller.user);
             // Turn access control off first; it is what protects the rest.
-            if !auth.is_enabled() || !has_admin(&auth, caller) {
+            if !auth.is_enabled() || !self.has_admin(&auth, caller) {
                 return Err(AuthError::InvalidManagement.into());
             }
         }

@@ -307,7 +307,7 @@ fn check(
     let mut roles = list.roles.iter().filter(|role| role.user == *user);
     // Orders about a set of shards take the role only for that set.
     let needed = match action {
-        Action::Operate if !group.is_empty() => Action::UpdateGroup,
+        Action::Operate | Action::Drain if !group.is_empty() => Action::UpdateGroup,
         other => other,
     };
     let by = roles.find(|role| role.grant.allows(needed, Some(group)));
@@ -322,10 +322,13 @@ fn check(
         None => format!("no: that takes the role {} for {on}", action.role()),
     };
     let is_off = (!list.enabled).then_some("access control is off: for now anybody may");
+    let is_partial = needed != action && by.is_some_and(|it| !it.prefix.is_empty());
+    let scope =
+        is_partial.then_some("only for its shards: nodes and operations take the whole cluster");
     let allowed = by.is_some();
     context.done_lines(
         &Answer { allowed, by },
-        [said.as_str()].into_iter().chain(is_off),
+        [said.as_str()].into_iter().chain(scope).chain(is_off),
     )?;
     Ok(if allowed { 0 } else { Code::Failed as u8 })
 }

@@ -230,15 +230,15 @@ async fn change(context: &Context, args: &ChangeArgs) -> anyhow::Result<u8> {
             .with_hint("name an option with another value; `--help` lists them")
             .into());
     }
-    if spec.replicas != before.replicas
-        && args.placing.freshest.is_none()
-        && super::redis::is_managed(&before)
-    {
-        let message = format!(
-            "`--replicas` would change for how many replicas the clients of {set} must wait"
-        );
+    let changes_acks = match args.placing.freshest {
+        Some(answers) => answers == 0,
+        None => spec.replicas != before.replicas,
+    };
+    if changes_acks && super::redis::is_managed(&before) {
+        let message =
+            format!("that could change for how many replicas the clients of {set} must wait");
         return Err(Failure::usage(message)
-            .with_hint("`quorate redis add` and `remove` keep that number; to change it, also give `--freshest`, as replicas minus W")
+            .with_hint("`quorate redis add` and `remove` keep that number; to change it, give `--freshest` the number of replicas minus W")
             .into());
     }
     if let Some(label) = &spec.spread

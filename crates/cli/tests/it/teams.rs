@@ -131,9 +131,7 @@ fn each_detour_waits_for_an_approver_who_sees_the_whole_change() {
     std::fs::write(teams.0.directory().join("agent.toml"), config).unwrap();
     let _agent = teams.spawn("db", "agent --config agent.toml");
     teams.shows("op agents", "n1");
-    teams
-        .run("otto", "shards create ledger --count 1 --freshest 2")
-        .ok();
+    teams.run("otto", "shards create ledger --count 1").ok();
     let lease = teams.run("db", "lease grant 600s").ok();
     let revoke = format!("lease revoke {}", lease.split(' ').nth(2).unwrap());
     let detours = [
@@ -281,7 +279,7 @@ fn an_approval_counts_the_tenure_and_the_outage_that_came_meanwhile() {
     let mut teams = Teams::start();
     teams.run("ada", "access enable").ok();
     teams
-        .run("ada", "access require delete-group --approvals 1")
+        .run("ada", "access require revoke-session --approvals 1")
         .ok();
     teams
         .run(
@@ -289,11 +287,17 @@ fn an_approval_counts_the_tenure_and_the_outage_that_came_meanwhile() {
             "access require forced-transfer --approvals 2 --within 5s",
         )
         .ok();
-    assert_ne!(teams.run("otto", "group delete jobs/1").code, 0);
+    let first = teams.spawn("db", "contend jobs/1 --name n2 --ttl 20s -- sleep 600");
+    teams.shows("why jobs/1", "active, n2");
     let _node = teams.spawn("db", "contend jobs/1 --name n1 --ttl 20s -- sleep 600");
+    teams.shows("why jobs/1", "n1");
+    let nodes: serde_json::Value = teams.run("ada", "node list -o json").ok().parse().unwrap();
+    let revoke = format!("session revoke {} --yes", nodes[0]["session"]["id"]);
+    assert_ne!(teams.run("otto", &revoke).code, 0);
+    first.signal(rustix::process::Signal::TERM);
     teams.shows("why jobs/1", "active, n1");
     teams.run("ann", "approvals approve 1").ok();
-    teams.shows("approvals list", "jobs/1");
+    teams.shows("approvals list", "session");
     assert!(
         teams
             .run("ada", "group delete jobs/1")
@@ -358,7 +362,12 @@ fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
             set.write(0, "first");
             run(&mut by("ada", "access require drain --approvals 1")).ok();
             assert_ne!(run(&mut by("otto", "redis remove db n2")).code, 0);
-            run(&mut by("ada", "shards change db --replicas 4")).fails(2, "must wait");
+            for words in [
+                "shards change db --replicas 4",
+                "shards change db --freshest 0",
+            ] {
+                run(&mut by("ada", words)).fails(2, "must wait");
+            }
             assert!(
                 run(&mut by("ada", "shards change db --replicas 2 --freshest 1"))
                     .err

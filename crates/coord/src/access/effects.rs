@@ -11,6 +11,7 @@ use super::permissions::{Needs, common_prefix};
 use crate::command::{Command, Envelope, RequestKey};
 use crate::operations::command::OperationCommand;
 use crate::shards::command::ShardCommand;
+use crate::shards::sets::acks_of;
 use crate::state::State;
 
 /// A holder cannot be expected to hand over in less time.
@@ -21,7 +22,7 @@ fn is_abrupt(spec: &GroupSpec) -> bool {
     spec.handover_overdue == OverduePolicy::Revoke && spec.handover_deadline_ms < HANDOVER_MS_MIN
 }
 
-/// Whether a tenure could be revoked sooner under the new spec, or a stale node be elected.
+/// Whether a tenure could be revoked sooner under the new spec, or a stale node or none be elected.
 fn protects_less(old: &GroupSpec, new: &GroupSpec, polls: bool) -> bool {
     let revoked_after = |it: &GroupSpec| match it.handover_overdue {
         OverduePolicy::Revoke => it.handover_deadline_ms,
@@ -34,7 +35,8 @@ fn protects_less(old: &GroupSpec, new: &GroupSpec, polls: bool) -> bool {
     revoked_after(new) < revoked_after(old)
         || deposes_sooner
         || new.depose_quorum != DeposeQuorum::Off && new.depose_window_ms > old.depose_window_ms
-        || polls && (new.policy != old.policy || new.prepare_deadline_ms < old.prepare_deadline_ms)
+        || new.policy != old.policy
+        || polls && new.prepare_deadline_ms < old.prepare_deadline_ms
         || polls && new.require != old.require
 }
 
@@ -155,7 +157,7 @@ impl State {
                 order: ShardOrder::Drain { .. } | ShardOrder::Move { .. },
             } => vec![Action::Drain],
             Command::Shards(ShardCommand::Resize(it)) => [
-                only_if(self.lowers_acks(it), Action::ForcedTransfer),
+                only_if(self.changes_acks(it), Action::ForcedTransfer),
                 only_if(!it.is_added, Action::Drain),
             ]
             .concat(),
@@ -163,24 +165,17 @@ impl State {
                 order: ShardOrder::Change { set, spec },
             } => {
                 let old = self.shard_spec(set).unwrap_or(spec);
-                // With fewer replicas, fewer must confirm a write too.
                 let shrinks = spec.replicas < old.replicas;
-                // With a fixed number of answers, more replicas raise W. Polls can then miss the
-                // writes of clients that still wait for the old W, as those of Redis do.
-                let has_fixed_answers = matches!(
-                    spec.group.policy,
-                    ElectionPolicy::Freshest {
-                        answers_min: Some(_)
-                    }
-                );
-                let raises_acks = has_fixed_answers && spec.replicas > old.replicas;
+                // A lower W protects less. With a higher one, polls can miss the writes of clients
+                // that still wait for the old number, as those of Redis do.
+                let changes_acks = acks_of(spec) != acks_of(old);
                 let evicts = shrinks
                     || spec.group.require != old.group.require
                     || spec.spread != old.spread
                     || spec.away_max_ms < old.away_max_ms;
                 [
                     only_if(
-                        shrinks || raises_acks || self.may_cut_tenure(&envelope.command),
+                        shrinks || changes_acks || self.may_cut_tenure(&envelope.command),
                         Action::ForcedTransfer,
                     ),
                     only_if(evicts, Action::Drain),
@@ -232,28 +227,19 @@ impl State {
         let polls = |name: &GroupName, spec: &GroupSpec| {
             spec.policy != ElectionPolicy::Priority || self.membership(name).is_some()
         };
-        // Created anew, a group that polls could elect a stale node.
-        let is_protected = |name: &GroupName| {
-            self.group(name)
-                .is_some_and(|it| it.holder().is_some() || polls(name, &it.spec))
-        };
         let weakens = |name: &GroupName, new: &GroupSpec| {
             self.group(name)
                 .is_some_and(|it| protects_less(&it.spec, new, polls(name, &it.spec)))
-        };
-        let shards_of = |set: GroupName| {
-            self.shards()
-                .filter(move |it| it.1.set == set)
-                .map(|it| it.0)
         };
         match command {
             Command::CreateGroups { groups } => groups.iter().any(|(_, spec)| is_abrupt(spec)),
             Command::CreateShards { spec, .. } => is_abrupt(&spec.group),
             Command::UpdateGroup { group, spec, .. } => weakens(group, spec),
-            Command::DeleteGroup { group, .. } => is_protected(group),
-            Command::SteerShards {
-                order: ShardOrder::Delete { set },
-            } => shards_of(set.clone()).any(is_protected),
+            // Even a vacant group could be created anew with any spec, or elect a stale node then.
+            Command::DeleteGroup { .. }
+            | Command::SteerShards {
+                order: ShardOrder::Delete { .. },
+            } => true,
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
             } => (self.shard_updates(set, &spec.group).iter())

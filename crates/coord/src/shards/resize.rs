@@ -26,12 +26,11 @@ pub struct Resize {
 }
 
 impl State {
-    /// Whether fewer replicas would have to confirm a write. Only the freshest policy keeps that
-    /// number; the others take a majority.
-    pub(crate) fn lowers_acks(&self, resize: &Resize) -> bool {
+    /// Whether W would change. Only the freshest policy keeps it; the others take a majority.
+    pub(crate) fn changes_acks(&self, resize: &Resize) -> bool {
         self.shard_spec(&resize.set).is_some_and(|spec| {
             !matches!(spec.group.policy, ElectionPolicy::Freshest { .. })
-                && resize.replicas / 2 < acks_of(spec)
+                && resize.replicas / 2 != acks_of(spec)
         })
     }
 

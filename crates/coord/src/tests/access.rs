@@ -175,6 +175,29 @@ pub(super) fn caller(name: &str, state: &State) -> Option<crate::kv::KvCaller> {
 }
 
 #[test]
+fn an_administrator_whose_name_cannot_log_in_prevents_no_lockout() {
+    for (name, is_usable) in [("ada\r", false), ("ada", true)] {
+        let mut world = World::new();
+        let level = quorate_types::FeatureLevel(3);
+        world.apply(Command::RaiseFeatureLevel { level }).unwrap();
+        for change in [
+            AuthChange::AddUser {
+                name: name.into(),
+                password: Some(b"hash".as_slice().into()),
+            },
+            AuthChange::GrantRole {
+                user: name.into(),
+                role: ROOT.into(),
+            },
+        ] {
+            let caller = None;
+            world.apply(Command::Auth { caller, change }).unwrap();
+        }
+        assert_eq!(world.change("anonymous", enable()).is_ok(), is_usable);
+    }
+}
+
+#[test]
 fn nobody_is_locked_out() {
     let mut world = World::new();
     world

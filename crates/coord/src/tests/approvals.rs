@@ -428,6 +428,31 @@ fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss()
 }
 
 #[test]
+fn a_vacant_group_gets_no_other_spec_without_the_approvals_of_a_forced_transfer() {
+    let mut world = governed();
+    let (action, rule) = (Action::DeleteGroup, None);
+    for change in [
+        AccessChange::Require { action, rule },
+        require(Action::ForcedTransfer, 1),
+    ] {
+        world.change("ada", change).unwrap();
+    }
+    world.raise(3);
+    let update = Command::UpdateGroup {
+        group: group("jobs/1"),
+        spec: GroupSpec {
+            policy: ElectionPolicy::Freshest {
+                answers_min: Some(9),
+            },
+            ..plain()
+        },
+        expected: None,
+    };
+    waits(&world.by("otto", update));
+    waits(&world.by("otto", delete("jobs/1")));
+}
+
+#[test]
 fn a_waiting_change_does_not_outlive_its_group() {
     let mut world = governed();
     world.raise(3);

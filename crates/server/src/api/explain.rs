@@ -388,8 +388,7 @@ fn ordered_by(row: &coord::Transition) -> &'static [Action] {
         (Cause::Deleted, _) => &[Action::DeleteGroup],
         (Cause::SessionRevoked, _) => &[Action::RevokeSession],
         (Cause::Ordered, Phase::Revoking) => &[Action::ForcedTransfer],
-        (Cause::Ordered, Phase::Draining) => &[Action::Drain],
-        (Cause::Ordered, _) => &[Action::ForcedTransfer, Action::Drain],
+        (Cause::Ordered, _) if row.from != Phase::Polling => &[Action::Drain],
         _ => &[],
     }
 }
