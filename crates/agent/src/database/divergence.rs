@@ -32,6 +32,8 @@ fn spawn<T>(work: impl AsyncFnOnce() -> T + Send + 'static) -> io::Result<()> {
 /// What a merge needs to know of the primary.
 pub(super) struct Primary {
     pub(super) address: String,
+    /// The process that its agent has promoted.
+    pub(super) server_id: Option<String>,
     pub(super) history: Vec<DataPosition>,
     /// How many replicas must confirm a merge.
     pub(super) acks: u32,
@@ -54,8 +56,11 @@ impl Primary {
                 "no primary has enough replicas in sync, or this node is not in the set",
             )
         })?;
+        let mut all = published.view.peers.iter().chain([&published.view.own]);
+        let status = all.find(|it| it.serving.is_some() && it.address.as_deref() == Some(address));
         Ok(Self {
             address: address.into(),
+            server_id: status.and_then(|it| it.server_id.clone()),
             history,
             acks,
         })

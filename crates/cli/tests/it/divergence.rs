@@ -683,6 +683,26 @@ fn an_interrupted_merge_does_not_go_on_without_its_ledger() {
 }
 
 #[test]
+fn a_merge_waits_for_the_successor_of_a_primary_that_has_restarted() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let (old, _) = diverge(&mut set, "incr n:a; decr stock:a");
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("1 held"));
+    let primary = set.wait_well();
+    commands(&set, primary, "set stock:a 5; wait 2 0");
+    // The other agents name its address for a TTL, and it is empty.
+    set.nodes[primary].agent = None;
+    set.start_redis(primary);
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("2 merged"));
+    let successor = set.wait_primary(primary);
+    assert_eq!(commands(&set, successor, "mget n:a stock:a"), "1 4");
+}
+
+#[test]
 fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
     if !has_redis() {
         return;

@@ -8,6 +8,7 @@ use quorate_client::divergence::{
     Edit, Effect, KeyFilter, Outcome, Plan, Scope, Service, Step, Strategy, Target, Verdict, Write,
 };
 use quorate_client::{DataPosition, ShardKey};
+use quorate_failover::Role;
 use tokio::sync::watch;
 
 use super::commands::{LEDGER_PREFIX, growth_bytes, is_linear, ledger_entry, ledger_key, merging};
@@ -89,6 +90,23 @@ async fn run(connection: &mut Connection, pipeline: Pipeline) -> io::Result<Fram
     }
 }
 
+/// A server that has restarted is named as the primary for up to a TTL. It would lose what it
+/// merges, and may lack the ledger. A restart closes the connection, so one check is enough.
+async fn check_is_primary(connection: &mut Connection, primary: &Primary) -> io::Result<()> {
+    let mut pipeline = Pipeline::default();
+    pipeline.push(&["INFO", "server", "replication"]);
+    let info = Info(text_of(&run(connection, pipeline).await?));
+    let is_same = primary.server_id.as_deref() == Some(info.text("run_id"));
+    if is_same && info.role()? == Role::Primary {
+        return Ok(());
+    }
+    let why = format!(
+        "{} has restarted, or is no longer the primary",
+        primary.address
+    );
+    Err(io::Error::other(why))
+}
+
 /// Every merge gives the ledgers of all its tenures an id, so a missing one was lost.
 async fn check_ledgers(connection: &mut Connection, scope: &Scope) -> io::Result<()> {
     let tokens = scope.tenures.iter().map(|it| it.token);
@@ -134,6 +152,7 @@ impl Service for RedisService {
         );
         load.push(&["SCRIPT", "LOAD", &script]);
         let script = text_of(&run(&mut connection, load).await?);
+        check_is_primary(&mut connection, &primary).await?;
         check_ledgers(&mut connection, &scope).await?;
         Ok(RedisTarget {
             config: self.config.clone(),
