@@ -434,7 +434,7 @@ impl State {
                 servers()
             }
         };
-        // An item names one user. The decision is its approver's, and the effects are of who asked.
+        // An item names one user, so split it: the approver's decision, the requester's effects.
         if let Some(Change::Ordered {
             approvals: Some(approvals),
             ..

@@ -63,7 +63,7 @@ impl Style {
         }
     }
 
-    /// A name of several words is quoted, or it could pass for another line or another user.
+    /// Quotes a name with spaces or punctuation, so that it cannot imitate a line or another user.
     fn name(self, name: &str) -> String {
         let is_word = !name.contains(|it: char| it.is_whitespace() || "\"(),".contains(it));
         match self {

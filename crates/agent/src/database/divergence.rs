@@ -32,7 +32,7 @@ fn spawn<T>(work: impl AsyncFnOnce() -> T + Send + 'static) -> io::Result<()> {
 /// What a merge needs to know of the primary.
 pub(super) struct Primary {
     pub(super) address: String,
-    /// The process that its agent has promoted.
+    /// The `run_id` of its Redis process, which changes at each restart.
     pub(super) server_id: Option<String>,
     pub(super) history: Vec<DataPosition>,
     /// How many replicas must confirm a merge.

@@ -196,8 +196,8 @@ impl Manifest {
         Ok(history.split_off(older.saturating_sub(1)))
     }
 
-    /// The tail's last position in each tenure, also in a last one without writes. So a merge
-    /// makes the ledger that another copy expects by this one's range.
+    /// The tail's last position in each tenure, including a final tenure without writes. Other
+    /// copies expect a ledger for the tenure in which this tail's range ends.
     fn all_tenures(&self) -> Vec<DataPosition> {
         let (mut tenures, end) = (self.tenures.clone(), self.report.range.end);
         tenures.extend(Some(end).filter(|it| self.tenures.iter().all(|own| own.token < it.token)));
@@ -211,7 +211,7 @@ impl Manifest {
             return Ok(Some(own.range.end.token));
         }
         let all = client.divergences(None).await.map_err(io::Error::other)?;
-        // This tail counts too: merging it again would make a new ledger, and so hide the loss.
+        // Include this tail: merging it again would recreate a lost ledger, and hide that loss.
         let merged = all.iter().map(|it| &it.tail).filter(|it| {
             (&it.shard, it.range.fork) == (&own.shard, own.range.fork) && it.counts.merged > 0
         });

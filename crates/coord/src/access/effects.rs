@@ -198,7 +198,7 @@ impl State {
             Command::RevokeLease { .. } => {
                 only_if(self.ends_foreign_lease(envelope), Action::RevokeSession)
             }
-            // The report of another copy revokes its leader's tenure.
+            // Reporting a new data id for a leader's session revokes its tenure.
             Command::Shards(ShardCommand::Report { .. }) if self.reports_for_another(envelope) => {
                 vec![Action::Operate, Action::ForcedTransfer]
             }

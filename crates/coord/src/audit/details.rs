@@ -200,7 +200,8 @@ impl State {
     }
 }
 
-/// W follows from two other settings, so a change of it would be easy to miss.
+/// Shows a change of W, the number of replicas that confirm a write. It is derived from `replicas`
+/// and the policy, so an approver could miss it.
 fn of_acks_change(old: &ShardSpec, new: &ShardSpec) -> Vec<Field> {
     let (old, new) = (acks_of(old), acks_of(new));
     Vec::from_iter((old != new).then(|| Field::replacing("W", &old, &new)))

@@ -35,7 +35,7 @@ impl ApiState {
         }
     }
 
-    /// The update from `old` to `member`. Below feature level 3, the last of two concurrent ones wins.
+    /// The update from `old` to `member`. Below feature level 3, it overwrites a concurrent one.
     pub(crate) fn member_update(&self, id: ReplicaId, old: Member, member: Member) -> MemberChange {
         if !self.publisher.version().state.has_planners() {
             return MemberChange::Update { id, member };

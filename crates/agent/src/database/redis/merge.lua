@@ -193,7 +193,7 @@ local function apply(edit)
   if edit.action == 'repeat' and ARGV[edit.first] == 'SET' then unlink_collection(edit.key) end
   if edit.action == 'extend' then return call('PEXPIREAT', edit.key, ARGV[edit.last], 'GT') end
   local expires = edit.expires ~= ''
-  -- The tail sets a time again later, which could not extend a key that has none.
+  -- Skip the PERSIST: the tail's later expiry is applied with GT, which ignores a key without one.
   if expires and ARGV[edit.first] == 'PERSIST' then return nil end
   if edit.keeps_value then
     if not edit.renews then return nil end

@@ -90,8 +90,8 @@ async fn run(connection: &mut Connection, pipeline: Pipeline) -> io::Result<Fram
     }
 }
 
-/// A server that has restarted is named as the primary for up to a TTL. It would lose what it
-/// merges, and may lack the ledger. A restart closes the connection, so one check is enough.
+/// Other agents name a restarted Redis as the primary for up to a TTL. Writes merged into it would
+/// be lost, and it may lack the ledger. A restart closes the connection, so one check is enough.
 async fn check_is_primary(connection: &mut Connection, primary: &Primary) -> io::Result<()> {
     let mut pipeline = Pipeline::default();
     pipeline.push(&["INFO", "server", "replication"]);

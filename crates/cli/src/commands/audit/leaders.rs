@@ -127,7 +127,7 @@ pub(super) async fn show(
     read_lines(client, from..range.end, about, follow).await?;
     let is_group = matches!(about, Some(Subject::Group(_)));
     let is_open = |line: &Line| line.facts.token.is_some();
-    // That one tenure has ended says nothing about other groups.
+    // In an incomplete log, an ended tenure does not prove that no other group was led.
     if !has_all && !newest.values().any(|it| is_open(it) || is_group) {
         return Err(unknown("it has no tenure of it before that time"));
     }
