@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{GroupName, GroupSpec, NodeName, Revision};
+use crate::{ElectionPolicy, GroupName, GroupSpec, NodeName, Revision};
 
 /// How many slots all keys are spread over.
 pub const SLOTS: u32 = 1 << 16;
@@ -65,6 +65,20 @@ pub struct ShardSpec {
     pub away_max_ms: u64,
     /// How each shard is led.
     pub group: GroupSpec,
+}
+
+impl ShardSpec {
+    /// W: how many replicas besides the leader have each acknowledged write. That is a majority in
+    /// all, unless the policy names the number of answers.
+    #[must_use]
+    pub fn acks(&self) -> u32 {
+        match self.group.policy {
+            ElectionPolicy::Freshest {
+                answers_min: Some(answers),
+            } => self.replicas.saturating_sub(answers),
+            _ => self.replicas / 2,
+        }
+    }
 }
 
 impl Default for ShardSpec {

@@ -180,16 +180,6 @@ fn is_healthy(agents: &[AgentDetail], node: &NodeName) -> bool {
     agent.is_some_and(|it| it.is_present && it.health == NodeHealth::Passing)
 }
 
-/// How many replicas must confirm a write.
-fn acks_of(spec: &ShardSpec) -> u32 {
-    match spec.group.policy {
-        ElectionPolicy::Freshest {
-            answers_min: Some(answers),
-        } => spec.replicas.saturating_sub(answers),
-        _ => spec.replicas / 2,
-    }
-}
-
 fn sized(mut spec: ShardSpec, replicas: u32, acks: u32) -> anyhow::Result<ShardSpec> {
     if replicas <= acks {
         let message = format!(
@@ -398,14 +388,9 @@ async fn resize(
         .iter()
         .filter(|(it, status)| *it != node && *status != ReplicaStatus::Leaving);
     let count = others.count() as u32 + u32::from(is_added);
-    sized(spec.clone(), count, acks_of(&spec))?;
+    sized(spec.clone(), count, spec.acks())?;
     if !is_added {
-        check_dispensable(
-            &set.agents(&client).await?,
-            &node,
-            &replicas,
-            acks_of(&spec),
-        )?;
+        check_dispensable(&set.agents(&client).await?, &node, &replicas, spec.acks())?;
     }
     let what = format!(
         "give `{}` {count} servers, {} {node}",

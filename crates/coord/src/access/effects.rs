@@ -11,7 +11,6 @@ use super::permissions::{Needs, common_prefix};
 use crate::command::{Command, Envelope, RequestKey};
 use crate::operations::command::OperationCommand;
 use crate::shards::command::ShardCommand;
-use crate::shards::sets::acks_of;
 use crate::state::State;
 
 /// A holder cannot be expected to hand over in less time.
@@ -168,7 +167,7 @@ impl State {
                 let shrinks = spec.replicas < old.replicas;
                 // A lower W protects less. With a higher one, polls can miss the writes of clients
                 // that still wait for the old number, as those of Redis do.
-                let changes_acks = acks_of(spec) != acks_of(old);
+                let changes_acks = spec.acks() != old.acks();
                 let evicts = shrinks
                     || spec.group.require != old.group.require
                     || spec.spread != old.spread

@@ -13,7 +13,6 @@ use crate::access::effects::reporting_session;
 use crate::command::Command;
 use crate::kv::{AuthChange, KeyRange};
 use crate::operations::command::OperationCommand;
-use crate::shards::sets::acks_of;
 use crate::state::State;
 
 /// Keeps an item of the audit log within one message, beside its subjects.
@@ -203,6 +202,6 @@ impl State {
 /// Shows a change of W, the number of replicas that confirm a write. It is derived from `replicas`
 /// and the policy, so an approver could miss it.
 fn of_acks_change(old: &ShardSpec, new: &ShardSpec) -> Vec<Field> {
-    let (old, new) = (acks_of(old), acks_of(new));
+    let (old, new) = (old.acks(), new.acks());
     Vec::from_iter((old != new).then(|| Field::replacing("W", &old, &new)))
 }

@@ -11,7 +11,6 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use super::requests::Trigger;
-use super::sets::acks_of;
 use super::{Replica, ReplicaPhase, Shard};
 use crate::context::Context;
 use crate::groups::GroupId;
@@ -89,7 +88,7 @@ impl State {
         let shard = &self.shards.shards[&id];
         let spec = &self.shards.sets[&shard.set].spec;
         let current = self.membership_of(id).map_or(0, |it| it.set.acks);
-        let (wanted, size) = (acks_of(spec), spec.replicas as usize);
+        let (wanted, size) = (spec.acks(), spec.replicas as usize);
         // Count only members that stay, or a move's outgoing copy would raise `acks` for good.
         let staying = (members.iter()).filter(|it| shard.wanted().any(|node| *node == it.node));
         let acks = match (wanted.cmp(&current), staying.count(), members.len()) {

@@ -5,7 +5,6 @@ use quorate_text::{Message, Quantity};
 use quorate_types::{ElectionPolicy, GroupName, NodeName};
 use serde::{Deserialize, Serialize};
 
-use super::sets::acks_of;
 use super::{REPLICAS_MAX, ShardHost, cannot};
 use crate::command::validate::within;
 use crate::context::Context;
@@ -30,7 +29,7 @@ impl State {
     pub(crate) fn changes_acks(&self, resize: &Resize) -> bool {
         self.shard_spec(&resize.set).is_some_and(|spec| {
             !matches!(spec.group.policy, ElectionPolicy::Freshest { .. })
-                && resize.replicas / 2 != acks_of(spec)
+                && resize.replicas / 2 != spec.acks()
         })
     }
 
@@ -69,7 +68,7 @@ impl State {
             .filter(|it| **it != node);
         let replicas = others.count() as u32 + u32::from(is_added);
         within(Quantity::Replicas, resize.replicas, replicas, replicas)?;
-        let acks = acks_of(&spec);
+        let acks = spec.acks();
         if let ElectionPolicy::Freshest { answers_min } = &mut spec.group.policy {
             within(Quantity::Replicas, replicas, acks + 1, REPLICAS_MAX)?;
             *answers_min = Some(replicas - acks);

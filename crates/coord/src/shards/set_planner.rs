@@ -7,7 +7,6 @@ use super::ReplicaPhase;
 use super::actions::ShardAction;
 use super::changes::SetStep;
 use super::planner::in_retiring_order;
-use super::sets::acks_of;
 use crate::groups::GroupId;
 use crate::plan::Draft;
 use crate::state::State;
@@ -43,7 +42,7 @@ pub(super) fn standby(state: &State, id: GroupId) -> Vec<&NodeName> {
         (state.shards.hosts.get(*node))
             .is_some_and(|it| it.is_open(spec) && state.may_host_set(node, &shard.set))
     };
-    let acks = acks_of(spec);
+    let acks = spec.acks();
     if membership.set.acks <= acks && shard.wanted().filter(is_open).count() > acks as usize {
         return Vec::new();
     }

@@ -10,9 +10,8 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use quorate_text::Message;
 use quorate_types::{
-    ClusterTime, DataId, DataPosition, ElectionPolicy, FencingToken, GroupName, GroupSpec, Member,
-    NodeName, PollAnswer, ReplicaSet, Revision, SessionId, SetChange, ShardId, ShardKey, ShardSpec,
-    stable_hash,
+    ClusterTime, DataId, DataPosition, FencingToken, GroupName, GroupSpec, Member, NodeName,
+    PollAnswer, ReplicaSet, Revision, SessionId, SetChange, ShardId, ShardKey, stable_hash,
 };
 use serde::{Deserialize, Serialize};
 
@@ -134,17 +133,6 @@ impl SetStore {
     }
 }
 
-/// How many replicas besides the leader have each acknowledged write: a majority in all, unless the
-/// policy names the number of answers.
-pub(crate) fn acks_of(spec: &ShardSpec) -> u32 {
-    match spec.group.policy {
-        ElectionPolicy::Freshest {
-            answers_min: Some(answers),
-        } => spec.replicas.saturating_sub(answers),
-        _ => spec.replicas / 2,
-    }
-}
-
 impl State {
     /// A shard's replica set, if its set has them.
     #[must_use]
@@ -190,7 +178,7 @@ impl State {
         id: GroupId,
         change: impl FnOnce(&mut Membership),
     ) {
-        let wanted = acks_of(&self.shards.sets[&self.shards.shards[&id].set].spec);
+        let wanted = self.shards.sets[&self.shards.shards[&id].set].spec.acks();
         let store = self.sets_mut();
         let membership = store.memberships.get_mut(&id);
         let membership = Arc::make_mut(membership.expect("the caller found the replica set"));
@@ -324,7 +312,7 @@ impl State {
         Some(match self.membership_of(group.id) {
             None => Electorate::Nodes {
                 voters: nodes(Replica::has_data),
-                spare: acks_of(&self.shards.sets[&shard.set].spec) as usize,
+                spare: self.shards.sets[&shard.set].spec.acks() as usize,
             },
             Some(membership) if !membership.set.members.is_empty() => Electorate::Members {
                 set: &membership.set,
@@ -357,7 +345,7 @@ impl State {
             node: node.clone(),
             data: answer.data,
         };
-        let acks = acks_of(&self.shards.sets[&self.shards.shards[&id].set].spec);
+        let acks = self.shards.sets[&self.shards.shards[&id].set].spec.acks();
         let (token, version) = (self.by_id(id).token_last, self.revision_next());
         self.edit_membership(cx, id, |membership| {
             if starts_anew {

@@ -10,7 +10,7 @@ use quorate_failover::Status;
 use serde::Serialize;
 
 use super::ports::PortArgs;
-use super::{Set, acks_of, is_healthy};
+use super::{Set, is_healthy};
 use crate::context::Context;
 use crate::output::{self, Format, Table, or_dash};
 
@@ -131,7 +131,7 @@ impl StatusArgs {
         let report = Report {
             warnings: warnings(&set, &replicas, primary.as_ref(), spec.replicas),
             replicas,
-            wait_replicas: acks_of(&spec),
+            wait_replicas: spec.acks(),
             is_paused: setting(&group.group.spec, PAUSED_LABEL).is_some(),
         };
         match context.format() {
