@@ -63,12 +63,10 @@ impl Style {
         }
     }
 
-    /// Quotes a name with spaces or punctuation, so that it cannot imitate a line or another user.
     fn name(self, name: &str) -> String {
-        let is_word = !name.contains(|it: char| it.is_whitespace() || "\"(),".contains(it));
         match self {
-            Self::ForPeople if !is_word => format!("{name:?}"),
-            _ => name.to_owned(),
+            Self::ForPeople => quorate_text::word(name),
+            Self::Exported => name.to_owned(),
         }
     }
 }

@@ -1,10 +1,11 @@
 //! The sentences that people read. Reword them freely: they are never stored.
 
 use quorate_types::{
-    AccessGrant, Action, DivergenceOrder, NodeAdmission, NodeName, OperationOrder, TransferMode,
+    AccessGrant, Action, DivergenceOrder, NodeAdmission, OperationOrder, TransferMode,
 };
 
 use crate::message::{Message as M, Quantity, StepEnd};
+use crate::word;
 
 pub(crate) fn sentence(message: &M) -> String {
     match message {
@@ -154,18 +155,18 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
         M::CancelOperation { operation } => format!("cancel operation {operation}"),
         M::ExcludeNode { operation, node } => format!("exclude node {node:?} from operation {operation}"),
         M::ForgetAgent { node } => format!("forget the agent of node {node:?}"),
-        M::OperationCancelled { operation, title } => format!("operation {operation} ({title}) is cancelled"),
-        M::OperationEndedWithSkips { operation, title, undoes, skipped } => { let end = if *undoes { "undone" } else { "done" }; format!("operation {operation} ({title}) is {end}, except for {skipped} skipped steps") },
+        M::OperationCancelled { operation, title } => format!("{} is cancelled", titled(operation, title)),
+        M::OperationEndedWithSkips { operation, title, undoes, skipped } => { let end = if *undoes { "undone" } else { "done" }; let operation = titled(operation, title); format!("{operation} is {end}, except for {skipped} skipped steps") },
         M::SingleSlot => "it has a single slot".into(),
         M::LastShard => "no shard has the slots after its own".into(),
         M::NotMerging => "it does not merge".into(),
         M::NotLeadingBoth => "the session does not lead both shards".into(),
         M::StepNotSkippable { step } => format!("step {step} neither waits nor has failed"),
         M::StageFinal { stage } => format!("stage {stage:?} has begun, and cannot be undone"),
-        M::PausedBy { user } => format!("{user} paused it"),
+        M::PausedBy { user } => format!("{} paused it", word(user.as_str())),
         M::ClusterRestored => "the cluster was restored".into(),
         M::StepsFailed { step, node, others } => {
-            let node = node.as_ref().map_or("no node", NodeName::as_str);
+            let node = node.as_ref().map_or("no node".into(), |it| word(it.as_str()));
             match others {
                 0 => format!("step {step} failed on {node}"),
                 _ => format!("step {step} failed on {node}, and {others} others"),
@@ -180,7 +181,7 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
         } => {
             let on = node
                 .as_ref()
-                .map(|node| format!(" on {node}"))
+                .map(|node| format!(" on {}", word(node.as_str())))
                 .unwrap_or_default();
             let end = match end {
                 StepEnd::Done => "is done".into(),
@@ -188,19 +189,20 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
                 StepEnd::Failed(output) if output.is_empty() => "failed".into(),
                 StepEnd::Failed(output) => format!("failed: {output}"),
             };
-            format!("step {step} of operation {operation} ({title}){on} {end}")
+            format!("step {step} of {}{on} {end}", titled(operation, title))
         }
         M::OperationPaused {
             operation,
             title,
             reason,
         } => format!(
-            "operation {operation} ({title}) is paused: {}",
+            "{} is paused: {}",
+            titled(operation, title),
             sentence(reason)
         ),
-        M::OperationDone { operation, title } => format!("operation {operation} ({title}) is done"),
+        M::OperationDone { operation, title } => format!("{} is done", titled(operation, title)),
         M::OperationUndone { operation, title } => {
-            format!("operation {operation} ({title}) is undone")
+            format!("{} is undone", titled(operation, title))
         }
         M::CreateGroup { group } => format!("create group {group:?}"),
         M::CreateGroups { count, first, last } => {
@@ -278,7 +280,7 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
         M::Approve { change } => format!("approve change {change}"),
         M::Reject { change } => format!("reject change {change}"),
         M::Override { change, reason } => {
-            format!("make change {change} without its approvals: {reason}")
+            format!("make change {change} without its approvals: {reason:?}")
         }
         M::Grant { user, grant } => format!("give {user:?} {}", role(grant)),
         M::Revoke { user, grant } => format!("take from {user:?} {}", role(grant)),
@@ -378,6 +380,14 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::User => "the user",
         Quantity::AdminPrefix => "the prefix of the role `admin`",
         Quantity::GrantPrefixSize => "the size of the prefix in bytes",
+    }
+}
+
+/// Quotes a title that could end its parentheses, and so pass for the rest of the sentence.
+fn titled(operation: &impl std::fmt::Display, title: &str) -> String {
+    match title.contains(['(', ')', '"']) {
+        true => format!("operation {operation} ({title:?})"),
+        false => format!("operation {operation} ({title})"),
     }
 }
 

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use field::Field;
 pub use message::{Message, Quantity, StepEnd};
-pub use printable::{is_unprintable, printable};
+pub use printable::{is_unprintable, printable, word};
 
 /// The level from which messages are stored as data.
 const FEATURE_LEVEL_OF_DATA: FeatureLevel = FeatureLevel(3);
@@ -96,6 +96,19 @@ mod tests {
         text.adapt_to(FeatureLevel(2));
         assert_eq!(text.as_stored(), r#"add user "a\"b""#);
         assert_eq!(text.render(), text.as_stored());
+    }
+
+    #[test]
+    fn a_title_cannot_pass_for_the_rest_of_its_sentence() {
+        let cancelled = |title: &str| Message::OperationCancelled {
+            operation: quorate_types::OperationNumber(1),
+            title: title.into(),
+        };
+        assert_eq!(cancelled("a b").render(), "operation 1 (a b) is cancelled");
+        assert_eq!(
+            cancelled("a) is done (b").render(),
+            r#"operation 1 ("a) is done (b") is cancelled"#
+        );
     }
 
     #[test]

@@ -24,6 +24,15 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
+/// Quotes a name with spaces or punctuation, so that it cannot pass for the rest of a sentence.
+#[must_use]
+pub fn word(name: &str) -> String {
+    match name.contains(|it: char| it.is_whitespace() || "\"(),".contains(it)) {
+        true => format!("{name:?}"),
+        false => name.to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
