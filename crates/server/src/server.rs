@@ -392,6 +392,7 @@ fn start(
         members: membership.clone(),
         data_dir: data_dir.clone(),
         disks: std::sync::Mutex::default(),
+        origin: std::sync::OnceLock::new(),
     });
     let (record_exchange, fetcher) = Exchange::new(
         own,

@@ -2,7 +2,7 @@
 //! they read anything else.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use quorate_codec::{Handshake, decode_handshake, encode_handshake};
 use quorate_replica::Lane;
@@ -171,6 +171,8 @@ pub(crate) struct Introduction {
     pub(crate) own: ReplicaId,
     pub(crate) disk_id: u64,
     pub(crate) process: Process,
+    /// The origin of the first restored server that this process has met, which may be itself.
+    pub(crate) origin: OnceLock<u64>,
     pub(crate) probation: Probation,
     pub(crate) levels: Arc<Levels>,
     pub(crate) members: watch::Receiver<Arc<Known>>,
@@ -250,9 +252,11 @@ impl Introduction {
     }
 
     /// Refuses a peer restored from another snapshot: its log would match ours, but not its data.
+    /// A member that has joined later keeps to one origin too, or it would connect the two.
     pub(super) fn check_origin(&self, theirs: Process) -> Result<(), RefusedPeer> {
-        let origins = [theirs.origin, self.process.origin];
-        match origins.contains(&0) || origins[0] == origins[1] {
+        let origins = [self.process.origin, theirs.origin].into_iter();
+        let mut restored = origins.filter(|it| *it != 0);
+        match restored.all(|it| *self.origin.get_or_init(|| it) == it) {
             true => Ok(()),
             false => Err(RefusedPeer::OtherOrigin),
         }
