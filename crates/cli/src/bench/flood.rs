@@ -351,15 +351,17 @@ pub(super) async fn measure(
         });
         Ok(outcome)
     };
+    let is_of_puts = matches!(flood, Flood::Large | Flood::Small);
     let outcome = tokio::select! {
         outcome = measuring => outcome,
-        never = compact_forever(&connections[0]), if flood == Flood::Large => match never {},
+        never = compact_forever(&connections[0]), if is_of_puts => match never {},
     };
     groups::delete(&client, listed).await?;
     outcome
 }
 
-/// Drops the history once a second, or large values would fill the quota.
+/// Drops the history once a second. Large values would fill the quota. Small ones would slow the
+/// servers at any load, and the flood would be compared with a light load on less data.
 async fn compact_forever(connection: &Connection) -> std::convert::Infallible {
     let [status, compact] = ["Maintenance/Status", "KV/Compact"]
         .map(|it| connection.method(&format!("etcdserverpb.{it}")));
