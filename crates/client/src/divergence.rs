@@ -16,12 +16,15 @@ pub use quorate_merge::{
     Blob, Change, Edit, Effect, Found, KeyFilter, Outcome, Plan, Proposal, Rules, RulesError, Step,
     Strategy, Verdict, Write,
 };
-use quorate_types::{DataPosition, FencingToken, ShardKey};
+use quorate_types::{DataPosition, ShardKey};
 pub use quorate_types::{
     Divergence, DivergenceOrder, TailRange, TailReport, TailState, WriteCounts,
 };
 use serde::{Deserialize, Serialize};
 pub use tails::{TailWriter, Tails};
+
+/// How each error about the rules begins.
+const RULES_FILE: &str = "the rules file";
 
 /// The tail that a merge is about.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -36,10 +39,6 @@ pub struct Scope {
     pub tenures: Vec<DataPosition>,
     /// Whether nothing may be stored.
     pub is_dry_run: bool,
-    /// Up to this tenure, an earlier merge of this or another copy may have applied writes. A
-    /// database must refuse the pass if it has lost their ledger.
-    #[serde(default)]
-    pub needs_ledger: Option<FencingToken>,
 }
 
 impl Scope {
@@ -84,11 +83,12 @@ pub trait Target {
     /// ledger. It must fail if a failover may have lost one.
     fn replicated(&mut self) -> impl Future<Output = io::Result<()>>;
 
-    /// For a database that can lose the ledger and keep the data, as by eviction: creates the ledger
-    /// if it is missing, and returns a replicated id that changes whenever it is created anew. An
-    /// interrupted merge goes on only with the same id. `apply` must fail once the id has changed.
-    fn ledger_id(&mut self) -> impl Future<Output = io::Result<String>> {
-        async { Ok(String::new()) }
+    /// For a database that can lose the ledger and keep the data, as by eviction: creates the
+    /// ledger if it is missing, and returns a replicated id that changes whenever it is created
+    /// anew. `apply` must fail once the id has changed. A dry run creates nothing, and returns a
+    /// new id for a missing ledger.
+    fn ledger_id(&mut self) -> impl Future<Output = io::Result<Option<u64>>> {
+        async { Ok(None) }
     }
 }
 
@@ -98,7 +98,7 @@ pub trait Target {
 /// `InvalidInput`, with the file, the line and the cause.
 pub fn read_rules(path: &Path) -> io::Result<Rules> {
     let rules = std::fs::read(path).and_then(|it| Rules::parse(&it).map_err(io::Error::other));
-    rules.map_err(|why| refusal(format!("the rules file `{}`: {why}", path.display())))
+    rules.map_err(|why| refusal(format!("{RULES_FILE} `{}`: {why}", path.display())))
 }
 
 fn refusal(why: impl Into<String>) -> io::Error {

@@ -21,6 +21,14 @@ pub struct TailRange {
     pub successor: FencingToken,
 }
 
+impl TailRange {
+    /// Whether two ranges of one shard may have writes in common.
+    #[must_use]
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.fork < other.end && other.fork < self.end
+    }
+}
+
 /// How much of a tail its node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -103,6 +111,9 @@ pub struct TailReport {
     pub problem: Option<String>,
     /// The revision of the last order that the node has finished or refused.
     pub answered: Revision,
+    /// The leader's ledger in which a merge may have entered writes. It is reported before the
+    /// first of them, so that every copy of the tail can tell if that ledger is lost.
+    pub ledger_id: Option<u64>,
 }
 
 impl TailReport {
@@ -119,6 +130,7 @@ impl TailReport {
             preview: None,
             problem: None,
             answered: Revision::ZERO,
+            ledger_id: None,
         }
     }
 

@@ -292,14 +292,14 @@ fn the_deletion_of_a_ledger_is_held_under_any_rule() {
         return;
     }
     let mut set = start("", "");
-    commands(&set, 0, "hset quorate:merged:1:1 7 m; wait 2 0");
-    let (old, new) = diverge(&mut set, "del quorate:merged:1:1");
+    commands(&set, 0, "hset quorate:merged:1 1.7 m; wait 2 0");
+    let (old, new) = diverge(&mut set, "del quorate:merged:1");
     let rules = "rule = [{ keys = '*', merge = 'unchanged' }]";
     std::fs::write(set.nodes[old].home.join("rules.toml"), rules).unwrap();
     set.spawn_agent(old);
     wait_state(&set, "1", "saved");
     assert!(divergence(&set, &["merge", "1"]).ok().contains("1 held"));
-    assert_eq!(commands(&set, new, "hget quorate:merged:1:1 7"), "m");
+    assert_eq!(commands(&set, new, "hget quorate:merged:1 1.7"), "m");
 }
 
 #[test]
@@ -648,6 +648,35 @@ fn key_that_expires_while_writes_are_paused_counts_as_changed() {
     assert_eq!(commands(&set, new, "exists user:balance"), "0");
 }
 
+/// Stops a merge of increments of `n:a` by the primary's `maxmemory`. Returns the counter.
+fn merge_halfway(set: &Set, primary: usize) -> String {
+    let memory = commands(set, primary, "info memory");
+    let used = memory
+        .split_whitespace()
+        .find_map(|it| it.strip_prefix("used_memory:"));
+    let limit = (used.unwrap().parse::<u64>().unwrap() + 500_000) * 100 / 85;
+    commands(set, primary, &format!("config set maxmemory {limit}"));
+    assert_ne!(divergence(set, &["merge", "1"]).code, 0);
+    let applied = commands(set, primary, "get n:a");
+    assert_ne!(applied, "");
+    applied
+}
+
+/// Gives a node a copy of a tail, as if it had been cut off with the former primary.
+fn copy_tail(set: &mut Set, tail: &Value, node: usize) {
+    let slot = quorate_client::slot_of(format!("n{node}.db").as_bytes());
+    let copies = (set.nodes[node].home).join(format!("tails/n{node}-db-{slot:04x}"));
+    std::fs::create_dir_all(&copies).unwrap();
+    let mut copy = std::process::Command::new("cp");
+    run(copy
+        .args(["-r", tail["path"].as_str().unwrap()])
+        .arg(copies))
+    .ok();
+    set.nodes[node].agent = None;
+    set.spawn_agent(node);
+    wait_state(set, "2", "saved");
+}
+
 #[test]
 fn an_interrupted_merge_does_not_go_on_without_its_ledger() {
     if !has_redis() {
@@ -656,22 +685,16 @@ fn an_interrupted_merge_does_not_go_on_without_its_ledger() {
     let mut set = start("", "");
     let (old, new) = diverge(&mut set, &"incr n:a;".repeat(10_000));
     set.spawn_agent(old);
-    wait_state(&set, "1", "saved");
+    let tail = wait_state(&set, "1", "saved");
     set.wait_well();
-    // The order stops halfway, once its ledger has filled the primary's memory.
-    let memory = commands(&set, new, "info memory");
-    let used = memory
-        .split_whitespace()
-        .find_map(|it| it.strip_prefix("used_memory:"));
-    let limit = (used.unwrap().parse::<u64>().unwrap() + 500_000) * 100 / 85;
-    commands(&set, new, &format!("config set maxmemory {limit}"));
-    assert_ne!(divergence(&set, &["merge", "1"]).code, 0);
-    let applied = commands(&set, new, "get n:a");
-    assert_ne!(applied, "");
+    copy_tail(&mut set, &tail, 3 - old - new);
+    let new = set.wait_well();
+    let applied = merge_halfway(&set, new);
     let ledgers = commands(&set, new, "keys quorate:merged:*");
     commands(&set, new, &format!("config set maxmemory 0; del {ledgers}"));
     for words in [
-        &["merge", "1"][..],
+        &["merge", "2"][..],
+        &["merge", "1"],
         &["merge", "1", "--dry-run"],
         &["merge", "1"],
     ] {
@@ -712,19 +735,7 @@ fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
     set.spawn_agent(old);
     let tail = wait_state(&set, "1", "saved");
     set.wait_well();
-    // As if the third node had been cut off with the former primary.
-    let other = 3 - old - new;
-    let slot = quorate_client::slot_of(format!("n{other}.db").as_bytes());
-    let copies = (set.nodes[other].home).join(format!("tails/n{other}-db-{slot:04x}"));
-    std::fs::create_dir_all(&copies).unwrap();
-    let mut copy = std::process::Command::new("cp");
-    run(copy
-        .args(["-r", tail["path"].as_str().unwrap()])
-        .arg(copies))
-    .ok();
-    set.nodes[other].agent = None;
-    set.spawn_agent(other);
-    wait_state(&set, "2", "saved");
+    copy_tail(&mut set, &tail, 3 - old - new);
     assert!(divergence(&set, &["merge", "1"]).ok().contains("1 merged"));
     let primary = set.wait_well();
     commands(&set, primary, "flushdb");
@@ -732,6 +743,22 @@ fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
         divergence(&set, &["merge", id]).fails(1, "lost the ledger");
     }
     assert_eq!(commands(&set, primary, "select 1; get n:a"), "OK 1");
+}
+
+#[test]
+fn losing_a_ledger_without_merged_writes_stops_no_merge() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let (old, _) = diverge(&mut set, "decr stock:a");
+    set.spawn_agent(old);
+    wait_state(&set, "1", "saved");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("1 held"));
+    let primary = set.wait_well();
+    commands(&set, primary, "flushdb; set stock:a 5");
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("1 merged"));
+    assert_eq!(commands(&set, primary, "get stock:a"), "4");
 }
 
 #[test]

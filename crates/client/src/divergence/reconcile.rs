@@ -6,13 +6,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_merge::{Merger, Rules};
-use quorate_types::{
-    DataPosition, Divergence, DivergenceOrder, FencingToken, TailState, WriteCounts,
-};
+use quorate_types::{DataPosition, Divergence, DivergenceOrder, TailState, WriteCounts};
 
 use super::files::{Listing, Manifest, NewFile, TailReader, UNFINISHED_FILE, line_of};
 use super::tails::shortened;
-use super::{Scope, Service, Tails, Target, read_rules, refusal};
+use super::{RULES_FILE, Scope, Service, Tails, Target, read_rules, refusal};
 use crate::{Client, Error};
 
 /// How often a node with open tails asks for orders, and repeats one that has failed.
@@ -61,13 +59,19 @@ impl Tails {
         rules: Option<&Path>,
     ) -> Result<(), Error> {
         let (mut listed, mut result) = (client.divergences(Some(&self.node)).await?, Ok(()));
+        let node = Node {
+            tails: self,
+            client,
+            service,
+            rules,
+        };
         for (path, before) in self.unfinished() {
             let known = listed
                 .iter()
                 .find(|it| it.tail.is_same_tail(&before.report));
             let mut manifest = before.clone();
             let has_worked = match known {
-                Some(known) => manifest.follow(&path, known, client, service, rules).await,
+                Some(known) => manifest.follow(&path, known, &node).await,
                 None => false,
             };
             self.store(&path, &before, &manifest);
@@ -87,8 +91,9 @@ impl Tails {
 
     fn store(&self, path: &Path, before: &Manifest, after: &Manifest) {
         // An unsaved tail may have been saved meanwhile.
+        let is_current = |it: &Manifest| it == before || before.report.state == TailState::Saved;
         match self.manifests().get_mut(path) {
-            Some(it) if it == before && before != after => it.clone_from(after),
+            Some(it) if is_current(it) && it != after => it.clone_from(after),
             _ => return,
         }
         // Losing this update only repeats work: the outcomes have their own file.
@@ -101,16 +106,23 @@ impl Tails {
     }
 }
 
+/// What a node needs to carry out an order.
+struct Node<'a, S> {
+    tails: &'a Tails,
+    client: &'a Client,
+    service: &'a S,
+    rules: Option<&'a Path>,
+}
+
 impl Manifest {
     /// Acts on the servers' record. Returns whether it has tried an order.
-    async fn follow(
+    async fn follow<S: Service>(
         &mut self,
         path: &Path,
         known: &Divergence,
-        client: &Client,
-        service: &impl Service,
-        rules: Option<&Path>,
+        node: &Node<'_, S>,
     ) -> bool {
+        let Node { service, rules, .. } = *node;
         if !known.tail.state.is_open() {
             (self.report, self.is_finished) = (known.tail.clone(), true);
             return false;
@@ -131,8 +143,10 @@ impl Manifest {
             return false;
         }
         let rules = rules.map_or_else(|| Err(refusal("its node has no rules file")), read_rules);
-        if let (None, Err(why)) = (pending, &rules) {
-            self.report.problem = Some(shortened(why));
+        match (pending, &rules) {
+            (None, Err(why)) => self.report.problem = Some(shortened(why)),
+            (None, Ok(_)) => drop(self.report.problem.take_if(|it| it.starts_with(RULES_FILE))),
+            (Some(_), _) => {}
         }
         let is_due = may_be_automatic
             && rules.as_ref().is_ok_and(Rules::is_automatic)
@@ -148,11 +162,7 @@ impl Manifest {
             } else {
                 rules?
             };
-            let needs_ledger = match order {
-                DivergenceOrder::Discard => None,
-                _ => self.needs_ledger(path, client).await?,
-            };
-            self.pass(path, order, rules, needs_ledger, service).await
+            self.pass(path, order, rules, node).await
         };
         let passed = passed.await;
         let will_retry = passed
@@ -174,6 +184,10 @@ impl Manifest {
             Ok(counts) if order == DivergenceOrder::DryRun => report.preview = Some(*counts),
             Ok(counts) => {
                 (report.counts, self.is_merged) = (*counts, true);
+                // Without a merged write, losing the ledger does no harm.
+                if order == DivergenceOrder::Merge && counts.merged == 0 {
+                    report.ledger_id = None;
+                }
                 if counts.held == 0 {
                     report.state = TailState::Resolved;
                 }
@@ -196,41 +210,44 @@ impl Manifest {
         Ok(history.split_off(older.saturating_sub(1)))
     }
 
-    /// The tail's last position in each tenure, including a final tenure without writes. Other
-    /// copies expect a ledger for the tenure in which this tail's range ends.
-    fn all_tenures(&self) -> Vec<DataPosition> {
-        let (mut tenures, end) = (self.tenures.clone(), self.report.range.end);
-        tenures.extend(Some(end).filter(|it| self.tenures.iter().all(|own| own.token < it.token)));
-        tenures
-    }
-
-    /// The last tenure whose writes an earlier merge may have entered in the leader's ledger.
-    async fn needs_ledger(&self, path: &Path, client: &Client) -> io::Result<Option<FencingToken>> {
-        let own = &self.report;
-        if std::fs::metadata(path.join(UNFINISHED_FILE)).is_ok_and(|it| it.len() > 0) {
-            return Ok(Some(own.range.end.token));
+    /// Refuses the pass if this or another copy of the tail was merged with a different ledger.
+    /// Before a merge, it records the id on disk and at the servers.
+    ///
+    /// The id is older than the list, so the list has every merge that used an earlier ledger.
+    async fn check_ledger<S>(
+        &mut self,
+        path: &Path,
+        id: u64,
+        order: DivergenceOrder,
+        node: &Node<'_, S>,
+    ) -> io::Result<()> {
+        let listed = (node.client.divergences(None).await).map_err(io::Error::other)?;
+        let (own, listed) = (&self.report, || listed.iter().map(|it| &it.tail));
+        let copies = listed().filter(|it| it.shard == own.shard && it.range.overlaps(&own.range));
+        if (copies.chain([own])).any(|it| it.ledger_id.is_some_and(|used| used != id)) {
+            return Err(refusal(
+                "the leader has lost the ledger of an earlier merge, so writes could be applied twice; compare `export` with the data, then `discard`",
+            ));
         }
-        let all = client.divergences(None).await.map_err(io::Error::other)?;
-        // Include this tail: merging it again would recreate a lost ledger, and hide that loss.
-        let merged = all.iter().map(|it| &it.tail).filter(|it| {
-            (&it.shard, it.range.fork) == (&own.shard, own.range.fork) && it.counts.merged > 0
-        });
-        // Tails that end in different tenures may share only the fork's.
-        let shared = merged.map(|other| {
-            let mut tokens = self.all_tenures().into_iter().map(|it| it.token);
-            (tokens.find(|it| *it == other.range.end.token)).unwrap_or(own.range.fork.token)
-        });
-        Ok(shared.max())
+        let is_reported = listed().any(|it| it.is_same_tail(own) && it.ledger_id.is_some());
+        if order != DivergenceOrder::Merge || is_reported && own.ledger_id.is_some() {
+            return Ok(());
+        }
+        self.report.ledger_id = Some(id);
+        self.write(path)?;
+        node.tails.manifests().insert(path.into(), self.clone());
+        let reported = node.client.report_tail(&self.report).await;
+        reported.map(drop).map_err(io::Error::other)
     }
 
     async fn pass<S: Service>(
-        &self,
+        &mut self,
         path: &Path,
         order: DivergenceOrder,
         rules: Rules,
-        needs_ledger: Option<FencingToken>,
-        service: &S,
+        node: &Node<'_, S>,
     ) -> io::Result<WriteCounts> {
+        let service = node.service;
         if !path.exists() {
             return Err(refusal(
                 "the tail's directory is gone; put it back, or `discard --force`",
@@ -247,18 +264,22 @@ impl Manifest {
         let scope = Scope {
             shard: self.report.shard.clone(),
             fork: DataPosition::last_common(&self.tenures, &history).filter(|it| *it >= fork),
-            tenures: self.all_tenures(),
+            tenures: self.tenures.clone(),
             is_dry_run: order == DivergenceOrder::DryRun,
-            needs_ledger,
         };
         let listing = if scope.is_dry_run {
             Listing::Preview
         } else {
             Listing::Outcomes
         };
-        let target = service.connect(scope).await?;
+        let mut target = service.connect(scope).await?;
         if self.history(service).await? != history {
             return Err(io::Error::other("the leader's history has just changed"));
+        }
+        if order != DivergenceOrder::Discard
+            && let Some(id) = target.ledger_id().await?
+        {
+            self.check_ledger(path, id, order, node).await?;
         }
         let mut pass = Pass {
             target,
@@ -268,11 +289,14 @@ impl Manifest {
             counts: WriteCounts::default(),
         };
         if listing == Listing::Outcomes {
-            pass.begin(&path.join(UNFINISHED_FILE), order).await?;
+            NewFile::create(path.join(UNFINISHED_FILE))?.commit()?;
         }
         let read = || {
-            TailReader::open(path, Listing::Outcomes)
-                .map_err(|it| refusal(format!("read the tail: {it}")))
+            TailReader::open(path, Listing::Outcomes).map_err(|it| {
+                refusal(format!(
+                    "read the tail: {it}; put its files back, or `discard --force`"
+                ))
+            })
         };
         let now_ms = || {
             SystemTime::UNIX_EPOCH
@@ -315,25 +339,6 @@ struct Pass<T> {
 }
 
 impl<T: Target> Pass<T> {
-    /// Marks the order as unfinished, by a file with the id of the ledger that its merge relies on.
-    async fn begin(&mut self, mark: &Path, order: DivergenceOrder) -> io::Result<()> {
-        let mut id = match std::fs::read_to_string(mark) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-            read => read?,
-        };
-        if order == DivergenceOrder::Merge {
-            let earlier = std::mem::replace(&mut id, self.target.ledger_id().await?);
-            if !earlier.is_empty() && earlier != id {
-                return Err(refusal(
-                    "the leader has lost the ledger of an interrupted merge, so writes could be applied twice; compare `export` with the data, then `discard`",
-                ));
-            }
-        }
-        let mut file = NewFile::create(mark.to_owned())?;
-        file.append(id.as_bytes())?;
-        file.commit()
-    }
-
     async fn flush(&mut self) -> io::Result<()> {
         let steps = self.merger.steps();
         let verdicts = match steps {

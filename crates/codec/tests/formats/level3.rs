@@ -184,6 +184,7 @@ fn divergence_commands() -> impl Iterator<Item = DivergenceCommand> {
         let mut tail = TailReport::new(shard, node().name, TailRange::default());
         (tail.state, tail.range.end.offset, tail.counts.held) = (state, 90, 4);
         (tail.preview, tail.problem) = (Some(tail.counts), Some("full".into()));
+        tail.ledger_id = Some(7);
         DivergenceCommand::Report(Box::new(tail))
     });
     let orders = [

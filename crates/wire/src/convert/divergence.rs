@@ -76,6 +76,7 @@ both_ways!(
         tail.counts = it.counts.unwrap_or_default().try_into()?;
         tail.preview = it.preview.map(TryInto::try_into).transpose()?;
         (tail.path, tail.problem, tail.answered) = (it.path, it.problem, Revision(it.answered));
+        tail.ledger_id = it.ledger_id;
         tail
     },
     |it| Self {
@@ -90,6 +91,7 @@ both_ways!(
         preview: it.preview.map(Into::into),
         problem: it.problem,
         answered: it.answered.0,
+        ledger_id: it.ledger_id,
     }
 );
 

@@ -1114,6 +1114,8 @@ pub struct TailReport {
     pub problem: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(uint64, tag = "11")]
     pub answered: u64,
+    #[prost(uint64, optional, tag = "12")]
+    pub ledger_id: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Divergence {

@@ -42,17 +42,25 @@ const SINGLE_KEY: [&str; 30] = [
     "ZREMRANGEBYSCORE",
 ];
 
-/// The hash in database 0 that has the outcomes of a tenure's writes, by their offsets.
-pub(super) fn ledger_key(shard: ShardId, token: FencingToken) -> String {
-    format!("{LEDGER_PREFIX}{shard}:{token}")
+/// The hash in database 0 that has the outcomes of a set's diverged writes.
+pub(super) fn ledger_key(shard: ShardId) -> String {
+    format!("{LEDGER_PREFIX}{shard}")
+}
+
+/// The field of the ledger that has a write's outcome.
+pub(super) fn ledger_field(position: DataPosition) -> String {
+    format!("{}.{}", position.token, position.offset)
 }
 
 /// If the change sets a ledger field, returns the position of the write that the field is for.
 pub(super) fn ledger_entry(change: &Change) -> Option<DataPosition> {
-    let key = str::from_utf8(change.key.0.strip_prefix(LEDGER_PREFIX.as_bytes())?).ok()?;
-    let token = FencingToken(key.split_once(':')?.1.parse().ok()?);
-    let offset = change.field.as_ref()?.text().parse().ok()?;
-    Some(DataPosition { token, offset })
+    let is_ledger = change.key.0.starts_with(LEDGER_PREFIX.as_bytes());
+    let field = change.field.as_ref().filter(|_| is_ledger)?.text();
+    let (token, offset) = field.split_once('.')?;
+    Some(DataPosition {
+        token: FencingToken(token.parse().ok()?),
+        offset: offset.parse().ok()?,
+    })
 }
 
 fn is_any(word: &Blob, names: &[&str]) -> bool {

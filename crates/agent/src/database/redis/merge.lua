@@ -5,7 +5,7 @@
 -- luacheck: read globals ARGV redis check
 
 local ARGV, call, try, tonumber = ARGV, redis.call, redis.pcall, tonumber
-local is_dry_run = ARGV[1] == 'dry'
+local is_dry_run, ledger, ledger_id = ARGV[1] == 'dry', ARGV[2], ARGV[3]
 local selected
 
 local function select_db(db)
@@ -212,35 +212,35 @@ local function apply(edit)
 end
 
 -- The ledger comes first: a server that is full or fenced refuses only a script's first write.
-local function commit(ledger, offset, verdict, edits)
+local function commit(position, verdict, edits)
   select_db('0')
-  call('HSET', ledger, offset, verdict)
+  call('HSET', ledger, position, verdict)
   for n, edit in ipairs(edits) do
     if not edit.loses and not pcall(apply, edit) then
       verdict = ('hRedis has refused change %d; those before it are applied'):format(n)
       select_db('0')
-      call('HSET', ledger, offset, verdict)
+      call('HSET', ledger, position, verdict)
       break
     end
   end
   -- The next check may read a key that has expired. Its deletion must not count as this write's.
   if check then
     select_db('0')
-    call('HSET', ledger, 'end', offset)
+    call('HSET', ledger, 'end', position)
   end
   return verdict
 end
 
 local function merge(at, edits, held)
-  local ledger, offset, verdict = ARGV[at], ARGV[at + 1], ARGV[at + 2]
+  local position, verdict = ARGV[at], ARGV[at + 1]
   select_db('0')
-  local known = call('HGET', ledger, offset)
+  local known = call('HGET', ledger, position)
   if known and (known:sub(1, 1) ~= 'h' or verdict ~= 'd') then return known end
   -- The reason says which changes stay applied.
-  if known and not is_dry_run then return commit(ledger, offset, 'd' .. known:sub(2), edits) end
+  if known and not is_dry_run then return commit(position, 'd' .. known:sub(2), edits) end
   if verdict == '' then verdict = decide(edits, held) end
   if #verdict > 1 or verdict == 'h' then return verdict end
-  if not is_dry_run then return commit(ledger, offset, verdict, edits) end
+  if not is_dry_run then return commit(position, verdict, edits) end
   for _, edit in ipairs(edits) do
     verdict = verdict .. (edit.after and ('%.17g '):format(edit.after) or ' ')
   end
@@ -255,15 +255,15 @@ local function has_just_expired(edit)
 end
 
 -- Without its ledger, a merge that begins again would apply writes twice.
-for ledger, id in ARGV[2]:gmatch('(%S+)=(%S*)') do
-  select_db('0')
-  if call('HGET', ledger, '0') ~= id then return redis.error_reply('ERR the ledger is gone') end
+select_db('0')
+if ledger_id ~= '' and call('HGET', ledger, '0.0') ~= ledger_id then
+  return redis.error_reply('ERR the ledger is gone')
 end
 
-local writes, held, at = {}, {}, 3
+local writes, held, at = {}, {}, 4
 while ARGV[at] do
-  local edits, next_at = { at = at }, at + 4
-  for n = 1, tonumber(ARGV[at + 3]) do
+  local edits, next_at = { at = at }, at + 3
+  for n = 1, tonumber(ARGV[at + 2]) do
     edits[n], next_at = parse_edit(next_at)
     if edits[n].needs_unchanged and has_just_expired(edits[n]) then
       held[edits[n].id] = 'the key has changed since the fork'

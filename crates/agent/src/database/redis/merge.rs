@@ -11,7 +11,9 @@ use quorate_client::{DataPosition, ShardKey};
 use quorate_failover::Role;
 use tokio::sync::watch;
 
-use super::commands::{LEDGER_PREFIX, growth_bytes, is_linear, ledger_entry, ledger_key, merging};
+use super::commands::{
+    LEDGER_PREFIX, growth_bytes, is_linear, ledger_entry, ledger_field, ledger_key, merging,
+};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{Info, in_time};
 use crate::database::Published;
@@ -25,6 +27,8 @@ const SCRIPT: &str = include_str!("merge.lua");
 const DELETE_EXPIRED: &str = "redis.call('EXISTS', unpack(ARGV))";
 /// Time limit for a batch that may be slow. Retrying a slower one could cause repeated failovers.
 const BATCH_TIME_MAX: Duration = Duration::from_secs(1);
+/// The ledger's field with its id. No write has this position. `merge.lua` names it too.
+const ID_FIELD: &str = "0.0";
 const REPLICATION_TIME: Duration = Duration::from_secs(5);
 /// A merge leaves the rest of `maxmemory` to the service, and looks after sending so many bytes.
 const MEMORY_PERCENT_MAX: u64 = 85;
@@ -49,8 +53,8 @@ pub(in crate::database) struct RedisTarget {
     unchecked_bytes: usize,
     /// The keys that a dry run would have written.
     previewed: KeyFilter,
-    /// `KEY=ID` for each ledger, which the script compares. Empty unless the order is a merge.
-    ledger_ids: String,
+    /// The ledger's id, which the script compares. Empty unless the order is a merge.
+    ledger_id: String,
 }
 
 /// Trying again does not help against a missing right or a mistake in the check.
@@ -90,12 +94,16 @@ async fn run(connection: &mut Connection, pipeline: Pipeline) -> io::Result<Fram
     }
 }
 
+async fn info(connection: &mut Connection, sections: &[&str]) -> io::Result<Info> {
+    let mut pipeline = Pipeline::default();
+    pipeline.push(&[&["INFO"], sections].concat());
+    Ok(Info(text_of(&run(connection, pipeline).await?)))
+}
+
 /// Other agents name a restarted Redis as the primary for up to a TTL. Writes merged into it would
 /// be lost, and it may lack the ledger. A restart closes the connection, so one check is enough.
 async fn check_is_primary(connection: &mut Connection, primary: &Primary) -> io::Result<()> {
-    let mut pipeline = Pipeline::default();
-    pipeline.push(&["INFO", "server", "replication"]);
-    let info = Info(text_of(&run(connection, pipeline).await?));
+    let info = info(connection, &["server", "replication"]).await?;
     let is_same = primary.server_id.as_deref() == Some(info.text("run_id"));
     if is_same && info.role()? == Role::Primary {
         return Ok(());
@@ -105,20 +113,6 @@ async fn check_is_primary(connection: &mut Connection, primary: &Primary) -> io:
         primary.address
     );
     Err(io::Error::other(why))
-}
-
-/// Every merge gives the ledgers of all its tenures an id, so a missing one was lost.
-async fn check_ledgers(connection: &mut Connection, scope: &Scope) -> io::Result<()> {
-    let tokens = scope.tenures.iter().map(|it| it.token);
-    for token in tokens.filter(|it| Some(*it) <= scope.needs_ledger) {
-        let mut pipeline = Pipeline::default();
-        pipeline.push(&["HEXISTS", &ledger_key(scope.shard.id, token), "0"]);
-        if !matches!(run(connection, pipeline).await?, Frame::Integer(1)) {
-            let why = "the leader has lost the ledger of an earlier merge, so writes could be applied twice; compare `export` with the data, then `discard`";
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
-        }
-    }
-    Ok(())
 }
 
 impl Service for RedisService {
@@ -153,7 +147,6 @@ impl Service for RedisService {
         load.push(&["SCRIPT", "LOAD", &script]);
         let script = text_of(&run(&mut connection, load).await?);
         check_is_primary(&mut connection, &primary).await?;
-        check_ledgers(&mut connection, &scope).await?;
         Ok(RedisTarget {
             config: self.config.clone(),
             primary,
@@ -164,7 +157,7 @@ impl Service for RedisService {
             published: self.published.clone(),
             unchecked_bytes: MEMORY_CHECK_BYTES,
             previewed: KeyFilter::default(),
-            ledger_ids: String::new(),
+            ledger_id: String::new(),
         })
     }
 }
@@ -327,7 +320,7 @@ impl RedisTarget {
             return Ok(());
         }
         self.unchecked_bytes = 0;
-        let info = self.info("memory").await?;
+        let info = info(&mut self.connection, &["memory"]).await?;
         let (limit, exempt) = (
             info.number("maxmemory")?,
             info.number("mem_not_counted_for_evict")?,
@@ -340,15 +333,9 @@ impl RedisTarget {
             return Ok(());
         }
         let why = format!(
-            "the primary would use over {MEMORY_PERCENT_MAX} % of `maxmemory`; some writes may be applied: raise that or free memory, and order again"
+            "the primary would use over {MEMORY_PERCENT_MAX} % of `maxmemory`; some writes may be applied: raise that or free memory, and order again; `discard --force` needs none"
         );
         Err(io::Error::new(io::ErrorKind::InvalidInput, why))
-    }
-
-    async fn info(&mut self, section: &str) -> io::Result<Info> {
-        let mut pipeline = Pipeline::default();
-        pipeline.push(&["INFO", section]);
-        Ok(Info(text_of(&run(&mut self.connection, pipeline).await?)))
     }
 
     fn is_unchanged(&self, edit: &Edit) -> Option<bool> {
@@ -359,8 +346,9 @@ impl RedisTarget {
 
     fn call_of(&self, steps: &[Step]) -> Vec<Vec<u8>> {
         let mode = if self.scope.is_dry_run { "dry" } else { "real" };
-        let mut words =
-            Vec::from(["EVALSHA", &self.script, "0", mode, &self.ledger_ids].map(Vec::from));
+        let ledger = ledger_key(self.scope.shard.id);
+        let head = ["EVALSHA", &self.script, "0", mode, &ledger, &self.ledger_id];
+        let mut words = Vec::from(head.map(Vec::from));
         for step in steps {
             let edits = step.edits();
             let conflict = edits
@@ -373,10 +361,8 @@ impl RedisTarget {
                     .map(|reason| format!("h{reason}"))
                     .unwrap_or_default(),
             };
-            let DataPosition { token, offset } = step.position;
             let head = [
-                ledger_key(self.scope.shard.id, token),
-                offset.to_string(),
+                ledger_field(step.position),
                 verdict,
                 edits.len().to_string(),
             ];
@@ -425,34 +411,32 @@ impl Target for RedisTarget {
         Err(io::Error::other("another node merges the same keys"))
     }
 
-    /// Each ledger's id is in the field of offset 0, which no write has.
-    async fn ledger_id(&mut self) -> io::Result<String> {
-        self.check_memory(0).await?;
-        self.unchecked_bytes = MEMORY_CHECK_BYTES;
+    async fn ledger_id(&mut self) -> io::Result<Option<u64>> {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-        let (new, mut ids) = (now.as_nanos().to_string(), Vec::new());
-        for tenure in &self.scope.tenures {
-            let (key, mut pipeline) = (
-                ledger_key(self.scope.shard.id, tenure.token),
-                Pipeline::default(),
-            );
-            pipeline.push(&["HSETNX", &key, "0", &new]);
-            pipeline.push(&["HGET", &key, "0"]);
-            let id = text_of(&run(&mut self.connection, pipeline).await?);
-            ids.push(format!("{key}={id}"));
+        // Readers of JSON would round nanoseconds.
+        let new = now.as_micros() as u64;
+        let (key, mut pipeline) = (ledger_key(self.scope.shard.id), Pipeline::default());
+        if !self.scope.is_dry_run {
+            self.check_memory(0).await?;
+            self.unchecked_bytes = MEMORY_CHECK_BYTES;
+            pipeline.push(&["HSETNX", &key, ID_FIELD, &new.to_string()]);
         }
+        pipeline.push(&["HGET", &key, ID_FIELD]);
+        let stored = text_of(&run(&mut self.connection, pipeline).await?).parse();
+        if self.scope.is_dry_run {
+            return Ok(Some(stored.unwrap_or(new)));
+        }
+        let id: u64 = stored.map_err(|_| failure(&format!("`{key}` has no valid id")))?;
         self.replicated().await?;
-        self.ledger_ids = ids.join(" ");
-        Ok(self.ledger_ids.clone())
+        self.ledger_id = id.to_string();
+        Ok(Some(id))
     }
 
     /// Asks the members' agents, because `WAIT` also counts replicas outside the set.
     async fn replicated(&mut self) -> io::Result<()> {
         self.since_fork = None;
-        let offset = self
-            .info("replication")
-            .await?
-            .number("master_repl_offset")?;
+        let info = info(&mut self.connection, &["replication"]).await?;
+        let offset = info.number("master_repl_offset")?;
         let token = self.primary.history.last().map(|it| it.token);
         let has_merge = |it: DataPosition| Some(it.token) == token && it.offset >= offset;
         let reached = self
