@@ -12,11 +12,17 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use quorate_record::{Hash, hash_of};
+
 use crate::StorageError;
 
 pub(crate) const MAGIC: &[u8; 8] = b"quorrec1";
 /// A file of this size is followed by another, so that none takes long to read.
 pub const RECORD_FILE_BYTES: usize = 4 << 20;
+/// An item's length and checksum.
+const HEADER_BYTES: usize = 8;
+/// How much one read may examine to find the items after damage. Any offset could begin a long one.
+const SEARCH_BYTES_MAX: usize = 256 << 20;
 /// No file with its last item is longer.
 const READ_BYTES_MAX: u64 = 72 << 20;
 
@@ -41,6 +47,32 @@ pub(crate) fn frame(item: &[u8]) -> Vec<u8> {
         item,
     ]
     .concat()
+}
+
+/// An item as a file has it.
+struct Frame<'a> {
+    checksum: u32,
+    item: &'a [u8],
+    /// The bytes after it.
+    rest: &'a [u8],
+}
+
+impl<'a> Frame<'a> {
+    fn parse(bytes: &'a [u8]) -> Option<Self> {
+        let (length, bytes) = bytes.split_first_chunk()?;
+        let (checksum, bytes) = bytes.split_first_chunk()?;
+        let length = Some(u32::from_le_bytes(*length) as usize).filter(|it| *it > 0)?;
+        let (item, rest) = bytes.split_at_checked(length)?;
+        Some(Self {
+            checksum: u32::from_le_bytes(*checksum),
+            item,
+            rest,
+        })
+    }
+
+    fn is_intact(&self) -> bool {
+        crc32c::crc32c(self.item) == self.checksum
+    }
 }
 
 pub(crate) fn encode(items: &[Vec<u8>]) -> Vec<u8> {
@@ -69,6 +101,35 @@ impl RecordFolder {
         Self(self.0.with_file_name("record-backup"))
     }
 
+    fn mark_path(&self) -> PathBuf {
+        self.0.with_file_name("record-unexpired")
+    }
+
+    /// Whether the log's first item was here, and retention has deleted no file since.
+    #[must_use]
+    pub fn is_unexpired(&self) -> bool {
+        self.mark_path().exists()
+    }
+
+    /// Sets what [`is_unexpired`](Self::is_unexpired) says.
+    ///
+    /// # Errors
+    /// [`StorageError`]: the mark may be as it was.
+    pub fn set_unexpired(&self, is_unexpired: bool) -> Result<(), StorageError> {
+        let path = self.mark_path();
+        let set = || {
+            match is_unexpired {
+                true => File::create(&path).map(|_| crate::disk::inherit_owner(&path))?,
+                false => fs::remove_file(&path)?,
+            }
+            File::open(path.with_file_name("."))?.sync_all()
+        };
+        match self.is_unexpired() == is_unexpired {
+            true => Ok(()),
+            false => set().map_err(failed("update", &path)),
+        }
+    }
+
     pub(crate) fn path_of(&self, first: u64, ending: &str) -> PathBuf {
         self.0.join(format!("{first:020}.{ending}"))
     }
@@ -86,19 +147,62 @@ impl RecordFolder {
         firsts
     }
 
-    /// What one file holds, unverified. A wrong checksum does not hide the items after it.
+    /// What one file holds, unverified. Damage does not hide the items after it: each item keeps
+    /// its place, and one that cannot be found is empty.
     #[must_use]
     pub fn read_file(&self, first: u64) -> Vec<Vec<u8>> {
         let bytes = read_or_empty(&self.path_of(first, "items"));
         let mut rest = bytes.get(MAGIC.len()..).unwrap_or_default();
-        let next = || {
-            let (length, after) = rest.split_first_chunk()?;
-            let length = Some(u32::from_le_bytes(*length) as usize).filter(|it| *it > 0)?;
-            let item;
-            (item, rest) = after.get(4..)?.split_at_checked(length)?;
-            Some(item.to_vec())
-        };
-        std::iter::from_fn(next).collect()
+        let (mut items, mut budget_bytes) = (Vec::new(), SEARCH_BYTES_MAX);
+        while !rest.is_empty() {
+            let (frame, number) = (Frame::parse(rest), first + items.len() as u64);
+            let next = match frame.as_ref().is_some_and(Frame::is_intact) {
+                true => None,
+                false => self.find_intact(rest, number, &mut budget_bytes),
+            };
+            items.extend(frame.as_ref().map(|it| it.item.to_vec()));
+            match (next, frame) {
+                (Some((offset, number)), _) => {
+                    items.resize((number - first) as usize, Vec::new());
+                    rest = &rest[offset..];
+                }
+                (None, Some(frame)) => rest = frame.rest,
+                (None, None) => break,
+            }
+        }
+        items
+    }
+
+    /// The offset and number of the first intact item after the damaged one that `bytes` begin
+    /// with. The damage may cover several items, so only the stored hashes tell the number.
+    fn find_intact(&self, bytes: &[u8], damaged: u64, budget: &mut usize) -> Option<(usize, u64)> {
+        for offset in 1..bytes.len() {
+            *budget = budget.checked_sub(1)?;
+            let Some(frame) = Frame::parse(&bytes[offset..]) else {
+                continue;
+            };
+            *budget = budget.saturating_sub(frame.item.len());
+            if frame.is_intact() {
+                let count = offset / HEADER_BYTES + 1;
+                *budget = budget.saturating_sub(count * size_of::<Hash>());
+                let (hashes, hash) = (
+                    self.read_hashes(0, damaged, count as u64),
+                    hash_of(frame.item),
+                );
+                if let Some(place) = hashes.iter().position(|it| *it == hash) {
+                    return Some((offset, damaged + place as u64));
+                }
+            }
+        }
+        None
+    }
+
+    /// Whether a file is longer than it would be with these items, and so may have later ones.
+    #[must_use]
+    pub fn is_longer(&self, first: u64, items: &[Vec<u8>]) -> bool {
+        let bytes: usize = items.iter().map(|it| HEADER_BYTES + it.len()).sum();
+        let file = fs::metadata(self.path_of(first, "items"));
+        file.is_ok_and(|it| it.len() > (MAGIC.len() + bytes) as u64)
     }
 
     /// The items from a number to the end of their file, unverified.

@@ -167,6 +167,23 @@ mod tests {
     }
 
     #[test]
+    fn damage_anywhere_hides_only_the_items_that_it_touches() {
+        let dir = tempfile::tempdir().unwrap();
+        let reader = reader(&dir, 20);
+        let path = reader.folder.path_of(0, "items");
+        let whole = fs::read(&path).unwrap();
+        for (at, length) in (8..whole.len() - 64).flat_map(|at| [(at, 1), (at, 40)]) {
+            let mut damaged = whole.clone();
+            damaged[at..at + length].iter_mut().for_each(|it| *it ^= 1);
+            fs::write(&path, damaged).unwrap();
+            let [first, last] = [at, at + length - 1].map(|it| (it as u64 - 8) / 16);
+            assert!(reader.read(0, usize::MAX).starts_with(&items(0..first)));
+            let later = reader.read(last + 1, usize::MAX);
+            assert_eq!(later, items(last + 1..20), "{length} bytes at {at}");
+        }
+    }
+
+    #[test]
     fn no_tile_is_returned_with_a_changed_hash() {
         let dir = tempfile::tempdir().unwrap();
         let reader = reader(&dir, 600);

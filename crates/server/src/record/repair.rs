@@ -177,8 +177,8 @@ impl Fetcher {
                 false => (next, Vec::new()),
             };
             more.truncate(span.end.saturating_sub(at) as usize);
-            if at > next && next < own_end {
-                // Replacing the file would lose its items after the damage.
+            if at > next && (next < own_end || reader.folder.is_longer(first, &items)) {
+                // Replacing the file would lose its items after the damage, even unreadable ones.
                 return Ok(false);
             }
             is_whole &= at == next;

@@ -28,6 +28,9 @@ pub(super) fn delete_expired(
             break;
         }
     }
+    if expired > 0 || firsts.first() == Some(&0) {
+        reader.folder.set_unexpired(expired == 0)?;
+    }
     for first in &firsts[..expired] {
         reader.folder.sync_hashes()?;
         reader.folder.delete(*first)?;
@@ -38,6 +41,9 @@ pub(super) fn delete_expired(
 /// The time before which a former retention may have deleted items. Below feature level 3 the
 /// state forgets that setting, so this looks for the last item that changed it.
 pub(super) fn expired_at_level2(reader: &RecordReader) -> WallTime {
+    if reader.folder.is_unexpired() {
+        return WallTime(0);
+    }
     let sets_retention = |change: &Change| matches!(change, Change::Ordered { what, .. } if what.as_stored().starts_with("keep the record for "));
     let files = reader.folder.firsts().into_iter();
     let items = files.flat_map(|first| reader.proven(first, reader.folder.read_from(first)));
@@ -95,8 +101,10 @@ mod tests {
             delete_expired(&reader, until, WallTime(young)).unwrap();
             assert_eq!(reader.first_kept(WallTime(young)), first);
             assert_eq!(reader.read(first, 9).len(), 3);
+            // While the first file is there, no former retention can explain its later loss.
+            let excused = if first == 0 { 0 } else { 11 };
+            assert_eq!(expired_at_level2(&reader), WallTime(excused));
         }
-        assert_eq!(expired_at_level2(&reader), WallTime(11));
         reader.folder.delete(6).unwrap();
         assert_eq!(reader.first_kept(WallTime(7)), 0);
     }
