@@ -5,7 +5,7 @@
 
 pub(crate) mod command;
 mod describe;
-mod details;
+pub(crate) mod details;
 mod subjects;
 
 use std::collections::BTreeSet;

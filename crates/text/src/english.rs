@@ -139,8 +139,8 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
         M::NoReservedUser => "any name but `anonymous` and `quorate`, which are reserved".into(),
         M::ReleaseName { node } => format!("release the name {node:?}"),
         M::InStep => "a step of an operation needs it to follow".into(),
-        M::NotWell => "it is not known to be healthy, so it may lack data; see `quorate op agents`. \
-            If it is fit, reload its agent without `[health]`, or `quorate op forget` an agent that \
+        M::NotWell => "it is not known to be healthy, so it may lack data; see `quorate op agents` \
+            and `quorate divergence list`. If it is fit, reload its agent without `[health]`, or `quorate op forget` an agent that \
             is gone".into(),
         M::InOperation { operation } => format!("operation {operation} works on its data; wait for its end, or cancel it"),
         M::GroupReshards { group } => format!("shard {group:?} is being split or merged; start it afterwards"),
@@ -358,6 +358,9 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::RateLimits => "the users with a rate limit",
         Quantity::TailTextSize => "the length of a tail's path or problem in bytes",
         Quantity::OpenDivergences => "the number of open divergences",
+        Quantity::ApprovedCommandsSize => {
+            "the size in bytes of the different commands that approvers must see (split the plan)"
+        }
         Quantity::Stages => "the number of stages",
         Quantity::TitleSize => "the length of the title in bytes",
         Quantity::StageNameSize => "the length of a stage's name in bytes",

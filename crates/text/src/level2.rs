@@ -312,6 +312,7 @@ fn quantity(quantity: Quantity) -> &'static str {
         | Quantity::RateLimits
         | Quantity::TailTextSize
         | Quantity::OpenDivergences
+        | Quantity::ApprovedCommandsSize
         | Quantity::Stages
         | Quantity::TitleSize
         | Quantity::StageNameSize

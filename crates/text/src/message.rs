@@ -528,4 +528,5 @@ pub enum Quantity {
     StageNameSize,
     TailTextSize,
     OpenDivergences,
+    ApprovedCommandsSize,
 }

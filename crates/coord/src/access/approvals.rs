@@ -15,6 +15,7 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::access::EVERYWHERE;
+use crate::audit::details::check_commands_are_shown;
 use crate::command::validate;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
@@ -260,6 +261,9 @@ impl State {
             },
             command => {
                 // What would be refused in the end is refused at once.
+                if self.has_planners() {
+                    check_commands_are_shown(command)?;
+                }
                 let mut events = Vec::new();
                 let mut trial = self.clone();
                 trial.execute(&mut Context::new(&mut events), term, envelope)?;
@@ -336,6 +340,14 @@ impl State {
         basis.is_some_and(|it| is_overdue || *it != self.basis_of(&waiting.change))
     }
 
+    /// Who has approved a change, and still has the role for that.
+    #[must_use]
+    pub fn valid_approvers(&self, waiting: &WaitingChange) -> BTreeSet<Principal> {
+        let mut valid = waiting.approved_by.clone();
+        valid.retain(|user| self.may_approve(user, waiting).is_ok());
+        valid
+    }
+
     /// Whether a user may approve a change that another one asked for.
     fn may_approve(&self, user: &Principal, waiting: &WaitingChange) -> Result<(), Rejection> {
         let on = Some(waiting.on.as_str());
@@ -386,9 +398,7 @@ impl State {
                 }
                 self.may_approve(caller, &waiting)?;
                 waiting.approved_by.insert(caller.clone());
-                // Roles may have changed since the others approved.
-                let mut valid = waiting.approved_by.clone();
-                valid.retain(|user| self.may_approve(user, &waiting).is_ok());
+                let valid = self.valid_approvers(&waiting);
                 let missing = waiting.missing(valid.len());
                 if missing == 0 {
                     if self.has_planners() {

@@ -155,11 +155,21 @@ impl State {
             Command::SteerShards {
                 order: ShardOrder::Drain { .. } | ShardOrder::Move { .. },
             } => vec![Action::Drain],
-            Command::Shards(ShardCommand::Resize(it)) => [
-                only_if(self.changes_acks(it), Action::ForcedTransfer),
-                only_if(!it.is_added, Action::Drain),
-            ]
-            .concat(),
+            Command::Shards(ShardCommand::Resize(it)) => {
+                let old = self.shard_spec(&it.set);
+                // Even an addition shrinks a set that is short of several replicas.
+                let shrinks = !it.is_added || old.is_some_and(|old| it.replicas < old.replicas);
+                // Only the freshest policy keeps W; the others take a majority.
+                let changes_acks = old.is_some_and(|old| {
+                    !matches!(old.group.policy, ElectionPolicy::Freshest { .. })
+                        && it.replicas / 2 != old.acks()
+                });
+                [
+                    only_if(shrinks || changes_acks, Action::ForcedTransfer),
+                    only_if(shrinks, Action::Drain),
+                ]
+                .concat()
+            }
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
             } => {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_text::{Field, Message};
+use quorate_text::{Field, Message, Quantity};
 use quorate_types::{
     GroupSpec, OperationPacing, OperationPlan, SessionId, ShardOrder, ShardSpec, StepCondition,
 };
@@ -11,15 +11,37 @@ use crate::access::AccessChange;
 use crate::access::approvals::AskedChange;
 use crate::access::effects::reporting_session;
 use crate::command::Command;
+use crate::command::validate::at_most;
 use crate::kv::{AuthChange, KeyRange};
 use crate::operations::command::OperationCommand;
+use crate::reply::Rejection;
 use crate::state::State;
 
 /// Keeps an item of the audit log within one message, beside its subjects.
 const DETAIL_BYTES_MAX: usize = 256 * 1024;
 
-/// Commands come before the lists of their places, which are dropped first if a plan is too large.
-fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> Vec<Field> {
+fn size_bytes(field: &Field) -> usize {
+    32 + field.name.len() + field.old.as_ref().map_or(0, String::len) + field.new.len()
+}
+
+/// Refuses a plan whose approvers would not see each of its commands.
+pub(crate) fn check_commands_are_shown(command: &Command) -> Result<(), Rejection> {
+    let [commands, _] = of_operation(command).unwrap_or_default();
+    let bytes = commands.iter().map(size_bytes).sum();
+    at_most(Quantity::ApprovedCommandsSize, bytes, DETAIL_BYTES_MAX)
+}
+
+/// The fields of the operation that a command starts.
+fn of_operation(command: &Command) -> Option<[Vec<Field>; 2]> {
+    match command {
+        Command::StartOperation { plan } => Some(of_plan(plan, &OperationPacing::default())),
+        Command::Operations(OperationCommand::Start(start)) => Some(of_plan(&start.0, &start.1)),
+        _ => None,
+    }
+}
+
+/// A plan's commands, then the lists of their places, which are dropped first if it is too large.
+fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> [Vec<Field>; 2] {
     let (mut fields, mut places) = (Vec::new(), Vec::new());
     let mut first = 0;
     for (number, stage) in (1..).zip(&plan.stages) {
@@ -51,13 +73,8 @@ fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> Vec<Field> {
             places.extend(has_order.then(|| Field::new(format!("{name} as steps"), &order)));
         }
     }
-    [
-        Field::chosen(&plan.limits),
-        Field::chosen(pacing),
-        fields,
-        places,
-    ]
-    .concat()
+    let commands = [Field::chosen(&plan.limits), Field::chosen(pacing), fields];
+    [commands.concat(), places]
 }
 
 fn of_range(range: &KeyRange) -> Vec<Field> {
@@ -99,8 +116,7 @@ impl State {
         let mut fields = self.fields_of(command);
         let (count, mut left) = (fields.len(), DETAIL_BYTES_MAX);
         fields.retain(|it| {
-            let bytes = 32 + it.name.len() + it.old.as_ref().map_or(0, String::len) + it.new.len();
-            left.checked_sub(bytes)
+            left.checked_sub(size_bytes(it))
                 .inspect(|rest| left = *rest)
                 .is_some()
         });
@@ -115,9 +131,10 @@ impl State {
     }
 
     fn fields_of(&self, command: &Command) -> Vec<Field> {
+        if let Some(fields) = of_operation(command) {
+            return fields.concat();
+        }
         match command {
-            Command::StartOperation { plan } => of_plan(plan, &OperationPacing::default()),
-            Command::Operations(OperationCommand::Start(start)) => of_plan(&start.0, &start.1),
             Command::CreateGroups { groups } => {
                 let mut fields = Vec::new();
                 for alike in groups.chunk_by(|one, other| one.1 == other.1) {

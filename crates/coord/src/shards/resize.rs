@@ -25,14 +25,6 @@ pub struct Resize {
 }
 
 impl State {
-    /// Whether W would change. Only the freshest policy keeps it; the others take a majority.
-    pub(crate) fn changes_acks(&self, resize: &Resize) -> bool {
-        self.shard_spec(&resize.set).is_some_and(|spec| {
-            !matches!(spec.group.policy, ElectionPolicy::Freshest { .. })
-                && resize.replicas / 2 != spec.acks()
-        })
-    }
-
     pub(super) fn resize_set(&mut self, cx: &mut Context<'_>, resize: &Resize) -> Outcome {
         let Resize {
             set,

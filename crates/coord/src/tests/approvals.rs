@@ -604,3 +604,33 @@ fn a_revocation_lapses_if_another_lease_gets_its_id() {
     );
     assert_eq!(world.state.session_count(), 1);
 }
+
+#[test]
+fn a_plan_is_refused_if_its_approvers_would_not_see_all_commands() {
+    use quorate_types::{
+        NodeName, OperationPlan, OperationStage, OperationStep, StepCondition, StepPlace,
+    };
+
+    let mut world = governed();
+    world.raise(3);
+    world.change("ada", require(Action::Operate, 1)).unwrap();
+    let step = |number: usize| OperationStep {
+        on: StepPlace::Node(NodeName::new("n1").unwrap()),
+        run: "note".into(),
+        arguments: vec![format!("{number:01000}")],
+        after: StepCondition::Nothing,
+    };
+    let start = |steps: usize| Command::StartOperation {
+        plan: OperationPlan {
+            title: "padded".into(),
+            stages: vec![OperationStage {
+                steps: (0..steps).map(step).collect(),
+                ..OperationStage::default()
+            }],
+            ..OperationPlan::default()
+        },
+    };
+    waits(&world.by("otto", start(200)));
+    let refusal = world.by("otto", start(400)).unwrap_err().to_string();
+    assert!(refusal.contains("approvers must see"), "{refusal}");
+}

@@ -179,7 +179,7 @@ impl ApiState {
                         action: change.action,
                         rule: change.rule,
                     },
-                    approved_by: change.approved_by.iter().cloned().collect(),
+                    approved_by: state.valid_approvers(change).into_iter().collect(),
                 })
                 .collect(),
             overrides: state

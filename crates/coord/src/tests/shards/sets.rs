@@ -955,13 +955,12 @@ fn split_is_called_off_after_three_tries() {
     assert!(!stores.is_giving(LOWER) && stores.world.state.shard(&group(UPPER)).is_none());
 }
 
-#[test]
-fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
+/// Makes forced transfers need the approval of `ada` or `abe`.
+fn guard_forced_transfers(world: &mut World) {
+    use crate::AccessChange;
     use crate::tests::access::{enable, grant, role};
-    use crate::{AccessChange, Decision, Resize};
     use quorate_types::{AccessRole, Action, ApprovalRule};
 
-    let mut world = Stores::new(&["a1", "b1", "c1", "d1"], 1).world;
     let rule = Some(ApprovalRule {
         approvals: 1,
         from: AccessRole::Admin,
@@ -975,6 +974,36 @@ fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
     for change in [enable(), AccessChange::Require { action, rule }] {
         world.change("ada", change).unwrap();
     }
+}
+
+#[test]
+fn addition_that_leaves_a_short_set_fewer_replicas_waits() {
+    let mut world = Stores::new(&["a1", "b1", "c1", "d1"], 1).world;
+    let mut spec = world.state.shard_spec(&group("s")).unwrap().clone();
+    spec.replicas = 5;
+    let set = group("s");
+    let order = ShardOrder::Change { set, spec };
+    done(&world.apply(Command::SteerShards { order }));
+    guard_forced_transfers(&mut world);
+    let add = Command::Shards(ShardCommand::Resize(crate::Resize {
+        set: group("s"),
+        node: node_spec("d1").name,
+        is_added: true,
+        replicas: 4,
+    }));
+    let asked = world.by("ada", add);
+    assert!(
+        matches!(asked, Err(Rejection::NeedsApproval { .. })),
+        "{asked:?}"
+    );
+}
+
+#[test]
+fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
+    use crate::{Decision, Resize};
+
+    let mut world = Stores::new(&["a1", "b1", "c1", "d1"], 1).world;
+    guard_forced_transfers(&mut world);
     let remove = Command::Shards(ShardCommand::Resize(Resize {
         set: group("s"),
         node: node_spec("d1").name,
