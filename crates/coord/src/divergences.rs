@@ -30,6 +30,12 @@ pub(crate) struct DivergenceStore {
 }
 
 impl DivergenceStore {
+    /// For a restore. Nodes report their open tails again, and old orders must not be repeated.
+    /// Closed divergences stay, so that a late copy is not merged without its ledger.
+    pub(crate) fn forget_open(&mut self) {
+        self.by_id.retain(|_, it| !it.tail.state.is_open());
+    }
+
     fn report(&mut self, tail: &TailReport, at: WallTime) -> Result<(), Rejection> {
         for text in tail.problem.iter().chain([&tail.path]) {
             validate::at_most(Quantity::TailTextSize, text.len(), TAIL_TEXT_BYTES_MAX)?;
@@ -46,6 +52,9 @@ impl DivergenceStore {
                     .order
                     .take_if(|it| it.1 == tail.answered || !tail.state.is_open());
                 known.tail = tail.clone();
+            } else {
+                // Its merge has begun all the same.
+                known.tail.ledger_id = tail.ledger_id.or(known.tail.ledger_id);
             }
             return Ok(());
         }
@@ -256,10 +265,14 @@ mod tests {
         store
             .steer(1, &shard, DivergenceOrder::Abandon, Revision(9))
             .unwrap();
+        tail.ledger_id = Some(4);
         store.report(&tail, WallTime(0)).unwrap();
+        store.report(&self::tail(2), WallTime(0)).unwrap();
+        store.forget_open();
+        let closed = &store.by_id[&1].tail;
         assert_eq!(
-            (store.by_id.len(), store.by_id[&1].tail.state),
-            (1, TailState::Dropped)
+            (store.by_id.len(), closed.state, closed.ledger_id),
+            (1, TailState::Dropped, Some(4))
         );
     }
 

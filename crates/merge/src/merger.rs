@@ -17,6 +17,7 @@ const BATCH_BYTES: usize = 1 << 20;
 /// How many numbers a dry run remembers.
 const ASSUMED_MAX: usize = 100_000;
 const UNKNOWN: &str = "no rule can merge this command, or its database is not known";
+const TOO_LARGE: &str = "it is too large to be merged in one step";
 const UNFIT: &str = "its rule cannot merge this command";
 
 /// Plans a tail's writes in batches.
@@ -165,9 +166,13 @@ impl Merger {
         if write.changes.is_empty() {
             return Err(UNKNOWN);
         }
+        let is_large = write.changes.len() > CHANGES_MAX || write.cost_bytes() > WRITE_BYTES_MAX;
         let mut discards = 0;
         for change in &write.changes {
-            discards += usize::from(self.strategy(change, now_ms)? == Strategy::Discard);
+            // The survey has marked a large write's own keys, which would be a misleading reason.
+            let strategy = self.strategy(change, now_ms);
+            let strategy = strategy.map_err(|why| if is_large { TOO_LARGE } else { why })?;
+            discards += usize::from(strategy == Strategy::Discard);
         }
         if write.changes.iter().any(|it| self.held.contains(it)) {
             return Err("an earlier write to its key is not merged");
@@ -175,9 +180,7 @@ impl Merger {
         match discards {
             _ if discards == write.changes.len() => Ok(true),
             1.. => Err("the rules discard only a part of this transaction"),
-            _ if write.changes.len() > CHANGES_MAX || write.cost_bytes() > WRITE_BYTES_MAX => {
-                Err("it is too large to be merged in one step")
-            }
+            _ if is_large => Err(TOO_LARGE),
             _ => Ok(false),
         }
     }

@@ -746,6 +746,33 @@ fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
 }
 
 #[test]
+fn a_node_with_an_old_disk_does_not_merge_again_without_the_ledger() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = start("", "");
+    let (old, _) = diverge(&mut set, "select 1; incr n:a; decr stock:a");
+    set.spawn_agent(old);
+    let tail = wait_state(&set, "1", "saved");
+    let directory = std::path::Path::new(tail["path"].as_str().unwrap());
+    let manifest = std::fs::read(directory.join("tail.json")).unwrap();
+    assert!(divergence(&set, &["merge", "1"]).ok().contains("1 merged"));
+    set.wait_well();
+    set.nodes[old].agent = None;
+    std::fs::write(directory.join("tail.json"), manifest).unwrap();
+    std::fs::remove_file(directory.join("outcomes.jsonl")).unwrap();
+    set.spawn_agent(old);
+    eventually("the report from the old disk", || {
+        let shown = divergence(&set, &["show", "1"]).ok();
+        shown.contains("0 merged").then_some(())
+    });
+    let primary = set.wait_well();
+    commands(&set, primary, "flushdb");
+    divergence(&set, &["merge", "1"]).fails(1, "lost the ledger");
+    assert_eq!(commands(&set, primary, "select 1; get n:a"), "OK 1");
+}
+
+#[test]
 fn losing_a_ledger_without_merged_writes_stops_no_merge() {
     if !has_redis() {
         return;

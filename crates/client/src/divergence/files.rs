@@ -214,7 +214,7 @@ impl TailReader {
             None => Verdict::default(),
         };
         if self.is_unfinished && verdict.outcome == Outcome::Held {
-            verdict.reason = "an unfinished merge may have applied it; merge again".into();
+            verdict.reason = "an unfinished merge may have applied it".into();
         }
         Some((serde_json::from_str(line).ok()?, verdict))
     }

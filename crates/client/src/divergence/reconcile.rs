@@ -127,6 +127,8 @@ impl Manifest {
             (self.report, self.is_finished) = (known.tail.clone(), true);
             return false;
         }
+        // This node's disk may be older than the servers' record.
+        self.report.ledger_id = known.tail.ledger_id.or(self.report.ledger_id);
         let pending = known
             .order
             .filter(|(_, revision)| *revision != self.report.answered);

@@ -66,8 +66,7 @@ impl State {
         // These are about the old cluster's servers and tenures.
         self.alarms = Alarms::new();
         self.members = Arc::default();
-        // Nodes report their open tails again, and old orders must not be repeated.
-        self.divergences = Arc::default();
+        Arc::make_mut(&mut self.divergences).forget_open();
         // They may have been rejected or made after the snapshot.
         self.drop_waiting_changes();
         self.overload = Arc::new(self.overload.restored());
