@@ -72,6 +72,8 @@ struct Database {
     /// The last tenure that a peer was seen to serve.
     leader_seen: FencingToken,
     seen: Option<Seen>,
+    /// Whether this process has compared it with what is stored.
+    was_observed: bool,
     /// Why the last finished order failed.
     outage: Option<Outage>,
     /// When the last finished order was given.
@@ -383,6 +385,9 @@ impl Manager {
         let Some(seen) = &self.database.seen else {
             return;
         };
+        if !std::mem::replace(&mut self.database.was_observed, true) {
+            self.stored.check_age(&seen.it);
+        }
         self.stored.observe(&seen.it, || id);
         if self.stored.data() != before {
             self.sync = SyncState::default();
@@ -481,7 +486,7 @@ impl Manager {
             }
             (Order::Follow { token, .. }, _) => {
                 self.database.followed = *token;
-                self.stored.end_fork();
+                self.stored.begin_following(*token);
             }
             (Order::Save(_), _) => {
                 let seen = self.database.seen.as_ref().expect("its tail was found");

@@ -46,6 +46,12 @@ struct Identity {
     origin: Option<String>,
     /// Set from the order to lead until the order to follow: new histories are of this tenure.
     fork: Option<Fork>,
+    /// Whether it was last seen as a primary with a backlog. Its id then stays until an order.
+    #[serde(default)]
+    is_settled: bool,
+    /// The last tenure that it was told to follow.
+    #[serde(default)]
+    followed: FencingToken,
     #[serde(default)]
     pin: Option<tail::Pin>,
     /// The last tail that was saved.
@@ -97,6 +103,18 @@ impl Stored {
         };
     }
 
+    /// Call it with an agent's first observation, before [`observe`](Self::observe). The file may be
+    /// an old one, and the database may have been in later tenures since. So a history that has
+    /// begun without a known cause is not this node's: only the peers can explain it.
+    pub(crate) fn check_age(&mut self, seen: &Observation) {
+        let is_known = |id: &String| self.lineages.iter().any(|it| it.history == *id);
+        let is_unexplained =
+            matches!(&seen.log, Log::History { id, has_backlog: true, .. } if !is_known(id));
+        if let Some(copy) = &mut self.copy {
+            copy.fork.take_if(|_| copy.is_settled && is_unexplained);
+        }
+    }
+
     /// Takes note of an observation. `new_id` is used if it shows another copy.
     pub(crate) fn observe(&mut self, seen: &Observation, new_id: impl FnOnce() -> DataId) {
         if self.copy.as_ref().is_none_or(|it| it.run != seen.run) {
@@ -106,6 +124,14 @@ impl Stored {
         if copy.databases.len() < 2 {
             copy.databases.extend(&seen.databases);
         }
+        copy.is_settled = matches!(seen.role, Role::Primary | Role::Quiesced)
+            && matches!(
+                seen.log,
+                Log::History {
+                    has_backlog: true,
+                    ..
+                }
+            );
         // A follower adopts its primary's history, which is not of this node's tenure.
         copy.fork
             .take_if(|_| matches!(seen.role, Role::Following { .. }));
@@ -157,6 +183,8 @@ impl Stored {
             run: seen.run.clone(),
             origin,
             fork: None,
+            is_settled: false,
+            followed: FencingToken::ZERO,
             pin: None,
             saved: None,
             databases: BTreeSet::new(),
@@ -191,7 +219,12 @@ impl Stored {
     }
 
     /// Call it before the database is told to follow.
-    pub(crate) fn end_fork(&mut self) {
+    pub(crate) fn begin_following(&mut self, token: FencingToken) {
+        self.end_fork();
+        self.copy.iter_mut().for_each(|it| it.followed = token);
+    }
+
+    fn end_fork(&mut self) {
         if let Some(copy) = &mut self.copy {
             copy.fork = None;
             copy.pin.iter_mut().for_each(|it| it.is_open = false);
@@ -321,6 +354,44 @@ mod tests {
                     .unsaved_tail(&parked.log, FencingToken(last))
                     .is_some()
             );
+        }
+    }
+
+    #[test]
+    fn an_old_file_does_not_claim_the_history_of_a_later_tenure() {
+        // In the second case the agent has died while it promoted the database.
+        for (was_seen_leading, token) in [(true, None), (false, Some(7))] {
+            let (mut stored, empty) = (Stored::default(), seen("1", Role::Parked, "a", 0));
+            stored.observe(&empty, || DataId(1));
+            stored.begin_tenure(FencingToken(7), &empty.log);
+            if was_seen_leading {
+                stored.observe(&seen("1", Role::Primary, "b", 50), || DataId(1));
+            }
+            let found = seen("1", Role::Parked, "later", 90);
+            stored.check_age(&found);
+            stored.observe(&found, || DataId(2));
+            assert_eq!(stored.position(&found.log).map(|it| it.token.0), token);
+        }
+    }
+
+    #[test]
+    fn a_copy_without_an_offset_is_saved_unless_its_resync_has_begun() {
+        let (mut leader, mut replica) = (Stored::default(), Stored::default());
+        let empty = seen("1", Role::Parked, "a", 0);
+        leader.observe(&empty, || DataId(1));
+        leader.begin_tenure(FencingToken(7), &empty.log);
+        leader.observe(&seen("1", Role::Primary, "b", 50), || DataId(1));
+        let mut own = seen("2", Role::Parked, "b", 60);
+        replica.join_shard(ShardId(1));
+        replica.learn(&leader.lineages);
+        replica.observe(&own, || DataId(2));
+        if let Log::History { offset, .. } = &mut own.log {
+            *offset = None;
+        }
+        for (followed, is_saved) in [(7, true), (8, false)] {
+            replica.begin_following(FencingToken(followed));
+            let tail = replica.unsaved_tail(&own.log, FencingToken(8));
+            assert_eq!(tail.is_some(), is_saved);
         }
     }
 

@@ -47,13 +47,14 @@ impl Stored {
         let has_diverged = match (fork, log) {
             (Some(_), _) => has_gap || own > fork,
             (None, Log::History { is_empty: true, .. }) => false,
-            // What a failed full sync has left. Data from a file may have no offset either.
+            // What a failed resync has left. Intact data can lack an offset too: that from a
+            // file, or after a link broke during a pause that no agent has seen.
             (
                 None,
                 Log::History {
                     id, offset: None, ..
                 },
-            ) if copy.origin.as_ref() != Some(id) => false,
+            ) if copy.origin.as_ref() != Some(id) && copy.followed > last => false,
             // Nothing can be compared, as after a restart from an append-only file. So save the
             // copy, unless it has never joined the set, or is known to be contained.
             (None, _) => {
