@@ -155,6 +155,10 @@ fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
     }
     restored.wait_ready();
     let told = restored.run(&["audit", "all"]).ok();
+    // No item shows that the log has been on ever since.
+    restored
+        .run(&["audit", "node", "idle", "--at", "0s"])
+        .fails(3, "does not cover");
     let (_, checkpoint) = told
         .lines()
         .next()

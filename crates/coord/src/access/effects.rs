@@ -120,7 +120,8 @@ impl State {
 
     /// The rule of a waiting change. By the time of an approval, it may cut a tenure that had not
     /// begun when it was asked for.
-    pub(super) fn current_rule(&self, waiting: &WaitingChange) -> ApprovalRule {
+    #[must_use]
+    pub fn current_rule(&self, waiting: &WaitingChange) -> ApprovalRule {
         let cuts = self.has_planners()
             && waiting.action != Action::ForcedTransfer
             && matches!(&waiting.change, AskedChange::Command(it) if self.may_cut_tenure(it));

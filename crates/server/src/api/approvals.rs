@@ -177,7 +177,7 @@ impl ApiState {
                     left_ms: change.until.ms_since(now),
                     needs: api::RequiredApproval {
                         action: change.action,
-                        rule: change.rule,
+                        rule: state.current_rule(change),
                     },
                     approved_by: state.valid_approvers(change).into_iter().collect(),
                 })

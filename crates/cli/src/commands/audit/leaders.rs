@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use quorate_client::Client;
 use quorate_record::Subject;
-use quorate_text::Message;
 use quorate_types::WallTime;
 
 use super::Line;
@@ -15,9 +14,10 @@ use crate::exit::{Code, Failure};
 use crate::output::{self, Format};
 
 /// What the log knows of the tenures at a time.
+#[derive(Clone, Copy)]
 enum Coverage {
     /// It was off.
-    None,
+    None { since_ms: u64 },
     /// Only those that began or ended from this item on: the log's beginning has expired, or did
     /// not list the leaders.
     Changes(u64),
@@ -25,25 +25,24 @@ enum Coverage {
     All(u64),
 }
 
+/// Feature level 2 has no item for an `audit on` that needed approvals. So only such an item proves
+/// that the log has all tenures, even after a restore, and any later item that the log is on.
 async fn coverage(client: &Client, range: Range<u64>, at: WallTime) -> anyhow::Result<Coverage> {
-    let (mut coverage, mut is_restored) = (Coverage::Changes(range.start), false);
+    let mut coverage = Coverage::Changes(range.start);
     let follow = |line: Line| {
-        match (&line.facts.change, turns_log(&line)) {
-            _ if line.at_ms > at.0 => {}
-            // It has no time, so it counts from the first election after it.
-            (Some(Message::Restored { .. }), _) => is_restored = true,
-            (data, Some(is_on)) => {
-                is_restored = false;
-                coverage = match (is_on, data) {
-                    (false, _) => Coverage::None,
-                    (true, Some(_)) => Coverage::All(line.number),
-                    // Feature level 2 did not list the leaders.
-                    (true, None) => Coverage::Changes(line.number),
-                };
+        coverage = match (turns_log(&line), coverage) {
+            _ if line.at_ms > at.0 => coverage,
+            (Some(false), _) => Coverage::None {
+                since_ms: line.at_ms,
+            },
+            (Some(true), _) if line.facts.change.is_some() => Coverage::All(line.number),
+            // Feature level 2 did not list the leaders.
+            (Some(true), _) => Coverage::Changes(line.number),
+            (None, Coverage::None { since_ms }) if line.at_ms > since_ms => {
+                Coverage::Changes(line.number)
             }
-            _ if std::mem::take(&mut is_restored) => coverage = Coverage::All(0),
-            _ => {}
-        }
+            (None, _) => coverage,
+        };
         Ok(())
     };
     read_server_lines(client, range, follow).await?;
@@ -74,7 +73,7 @@ pub(super) async fn covered_from(
         );
     }
     match coverage(client, range, at).await? {
-        Coverage::None => Err(unknown("it was off")),
+        Coverage::None { .. } => Err(unknown("it was off")),
         Coverage::Changes(from) => Ok((from, false)),
         Coverage::All(from) => Ok((from, true)),
     }

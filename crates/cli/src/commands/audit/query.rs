@@ -150,12 +150,36 @@ pub(super) fn print(context: &Context, line: &Line) -> anyhow::Result<()> {
     }
 }
 
+/// Says so if a bound of `times` is before the log's first item. That need not be `audit on`: see
+/// [`leaders`].
+async fn note_beginning(
+    client: &Client,
+    size: u64,
+    times: &RangeInclusive<u64>,
+) -> anyhow::Result<()> {
+    let mut first = None;
+    let keep = |line: Line| {
+        first.get_or_insert(line);
+        Ok(())
+    };
+    read_lines(client, 0..size.min(1), None, keep).await?;
+    let before = 1..first.as_ref().map_or(u64::MAX, |it| it.at_ms);
+    if before.contains(times.start()) || before.contains(times.end()) {
+        let text = first.map_or("it has no item yet".into(), |it| it.text());
+        output::note(format!("note: the audit log begins later: {text}"));
+    }
+    Ok(())
+}
+
 /// Names the periods within `times` for which the log has nothing.
 async fn note_gaps(
     client: &Client,
     range: Range<u64>,
     times: &RangeInclusive<u64>,
 ) -> anyhow::Result<()> {
+    if range.start == 0 {
+        note_beginning(client, range.end, times).await?;
+    }
     let mut gap: Option<Line> = None;
     // `next` is the servers' line after the gap. A restored log that is on has an election there.
     let note = |gap: Option<Line>, next: Option<&Line>| {
@@ -181,14 +205,6 @@ async fn note_gaps(
         }
     };
     let follow = |line: Line| {
-        let is_first = line.number == 0 && turns_log(&line) == Some(true);
-        if is_first
-            && [*times.start(), *times.end()]
-                .iter()
-                .any(|it| (1..line.at_ms).contains(it))
-        {
-            output::note(format!("note: the audit log begins later: {}", line.text()));
-        }
         note(gap.take(), Some(&line));
         let is_restore = matches!(line.facts.change, Some(Message::Restored { .. }));
         gap = (is_restore || turns_log(&line) == Some(false)).then_some(line);
