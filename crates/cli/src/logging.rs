@@ -1,6 +1,8 @@
 //! The log of commands that keep running.
 
 use std::io::IsTerminal;
+use std::sync::mpsc;
+use std::time::Duration;
 
 use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
@@ -12,6 +14,22 @@ use crate::output::Format;
 
 /// How many lines of the log wait for a slow reader.
 const LOG_LINES_MAX: usize = 8_192;
+
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Writes the waiting lines when it is dropped.
+pub(crate) struct Log(Option<WorkerGuard>);
+
+impl Drop for Log {
+    /// If its queue is full, the guard says so on standard output, which may be stalled too.
+    fn drop(&mut self) {
+        let (guard, (flushing, flushed)) = (self.0.take(), mpsc::channel::<()>());
+        let flush = move || drop((guard, flushing));
+        if std::thread::Builder::new().spawn(flush).is_ok() {
+            let _ = flushed.recv_timeout(FLUSH_TIMEOUT);
+        }
+    }
+}
 
 /// A user's text in a field must not begin a line of its own.
 fn write_field(
@@ -27,7 +45,7 @@ fn write_field(
 
 /// Logs to standard error until the result is dropped. While its reader stalls or is gone, lines
 /// are dropped.
-pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<WorkerGuard> {
+pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<Log> {
     let filter: EnvFilter = filter.parse().map_err(|error| {
         Failure::usage(format!("`log_filter` is `{filter}`: {error}"))
             .with_hint("write a level (error, warn, info, debug) or module=level pairs")
@@ -46,5 +64,5 @@ pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<WorkerGuard>
             .with_ansi(std::io::stderr().is_terminal())
             .init(),
     }
-    Ok(guard)
+    Ok(Log(Some(guard)))
 }

@@ -29,13 +29,31 @@ fn await_writes(cluster: &Cluster, at: usize) {
     });
 }
 
-#[test]
-fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
-    let mut cluster = Cluster::prepare();
+fn full_pipe() -> (std::io::PipeReader, std::io::PipeWriter) {
     let (reader, mut writer) = std::io::pipe().unwrap();
     rustix::io::ioctl_fionbio(&writer, true).unwrap();
     while writer.write(b"full").is_ok() {}
     rustix::io::ioctl_fionbio(&writer, false).unwrap();
+    (reader, writer)
+}
+
+#[test]
+fn a_server_stops_although_all_its_output_is_stalled() {
+    let (mut cluster, (_reader, writer)) = (Cluster::prepare(), full_pipe());
+    let mut server = cluster.server_command(0);
+    server.args(["--log-filter", "trace"]);
+    let mut first = Process::spawn(server.stdout(writer.try_clone().unwrap()).stderr(writer));
+    cluster.start_server(1);
+    // Each call logs hundreds of lines, so the log's queue fills.
+    (0..40).for_each(|_| await_writes(&cluster, 0));
+    first.signal(Signal::TERM);
+    assert_eq!(first.wait(), 0);
+}
+
+#[test]
+fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
+    let mut cluster = Cluster::prepare();
+    let (reader, writer) = full_pipe();
     let _first = Process::spawn(cluster.server_command(0).stderr(writer));
     cluster.start_server(1);
     await_writes(&cluster, 0);

@@ -5,7 +5,7 @@
 use quorate_types::SessionId;
 
 use crate::command::{Command, Envelope, Subcommand};
-use crate::kv::{KeyRange, KvOp};
+use crate::kv::{KeyRange, KvOp, SortTarget};
 use crate::state::State;
 
 impl State {
@@ -111,6 +111,10 @@ impl State {
             KvOp::Put(_) => 1,
             // It also visits the keys that were deleted since.
             KvOp::Range(read) if read.revision > 0 && !read.range.range_end.is_empty() => enough,
+            // Sorting compares each value several times, and one may take a megabyte.
+            KvOp::Range(read) if read.sort_target == SortTarget::Value && keys(&read.range) > 2 => {
+                enough
+            }
             KvOp::Range(read) => keys(&read.range),
             KvOp::DeleteRange(deletion) => keys(&deletion.range),
             KvOp::Txn(txn) => {

@@ -1,7 +1,7 @@
 //! The estimate of what an entry changes is never small for a large entry.
 
 use super::world::{World, done, group, plain};
-use crate::kv::{DeleteRange, KeyRange, KvOp, Put};
+use crate::kv::{DeleteRange, KeyRange, KvOp, Put, Range, SortTarget};
 use crate::*;
 use quorate_types::*;
 
@@ -51,7 +51,7 @@ fn effort_follows_the_groups_sessions_and_keys_that_a_command_touches() {
 }
 
 #[test]
-fn effort_of_a_deletion_is_what_it_deletes() {
+fn effort_of_a_range_is_its_keys_unless_their_values_are_sorted() {
     let mut w = World::new();
     let kv = |op| Command::Kv { caller: None, op };
     for at in 0..50 {
@@ -75,4 +75,13 @@ fn effort_of_a_deletion_is_what_it_deletes() {
     };
     assert_eq!(effort(&w, deletion("l")), 51);
     assert_eq!(effort(&w, deletion("k1")), 11);
+    let sorted = KvOp::Range(Range {
+        range: KeyRange {
+            key: "k".into(),
+            range_end: "k1".into(),
+        },
+        sort_target: SortTarget::Value,
+        ..Range::default()
+    });
+    assert_eq!(effort(&w, kv(sorted)), usize::MAX);
 }

@@ -75,6 +75,10 @@ pub(crate) fn behind() -> Status {
     )
 }
 
+pub(crate) fn is_behind(status: &Status) -> bool {
+    status.message() == behind().message()
+}
+
 /// The request is too large for the log.
 pub(crate) fn too_large() -> Status {
     Status::invalid_argument("etcdserver: request is too large")

@@ -86,7 +86,7 @@ impl Etcd {
     }
 
     /// A version with everything that was committed when the call arrived. A server that lags sends
-    /// the client to another one instead, since all leases of the stream would expire meanwhile.
+    /// the client to another one instead, since the lease could expire meanwhile.
     async fn newest_unless_lagging(&self) -> Result<Arc<Version>, Status> {
         let index = self.read_index().await?;
         let is_current = self.api.contact.check_lag(Duration::ZERO).is_ok();
@@ -213,7 +213,11 @@ impl Lease for Etcd {
             async move {
                 let id = request?.id;
                 let (etcd, caller) = &*shared;
-                let ttl = etcd.keep_alive(caller, id, ENDING_STEPS_IN_ORDER).await?;
+                let ttl = match etcd.keep_alive(caller, id, ENDING_STEPS_IN_ORDER).await {
+                    // Answer the known leases first: the client may have no other server.
+                    Err(status) if errors::is_behind(&status) => None,
+                    answered => answered?,
+                };
                 Ok::<_, Status>((shared, id, ttl))
             }
         });
