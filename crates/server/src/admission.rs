@@ -432,9 +432,12 @@ impl Admission {
     }
 
     /// Says which classes are overloaded, and whose requests wait most. `None` if none is.
+    ///
+    /// Logins do not count: a few processes with a stale password would pause everybody's operations.
     pub(crate) fn overload(&self) -> Option<String> {
         let (now, shares) = (clock::now(), Class::ALL.iter().zip(&self.shares));
-        let strained = shares.filter(|(_, it)| lock(&it.strain).is_overloaded(now));
+        let strained = shares
+            .filter(|(class, it)| **class != Class::Logins && lock(&it.strain).is_overloaded(now));
         let classes: Vec<_> = strained
             .map(|(it, _)| it.name().replace('_', " "))
             .collect();
