@@ -35,7 +35,10 @@ fn protects_less(old: &GroupSpec, new: &GroupSpec, polls: bool) -> bool {
         || deposes_sooner
         || new.depose_quorum != DeposeQuorum::Off && new.depose_window_ms > old.depose_window_ms
         || new.policy != old.policy
-        || polls && new.prepare_deadline_ms < old.prepare_deadline_ms
+        || new.readiness && !old.readiness
+        || (polls || new.readiness) && new.prepare_deadline_ms < old.prepare_deadline_ms
+        || new.cooldown_ms > old.cooldown_ms
+        || new.cooldown_max_ms > old.cooldown_max_ms
         || polls && new.require != old.require
 }
 

@@ -428,6 +428,25 @@ fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss()
 }
 
 #[test]
+fn a_spec_that_can_keep_successors_out_needs_the_approvals_of_a_forced_transfer() {
+    let mut world = governed();
+    world.raise(3);
+    let rule = require(Action::ForcedTransfer, 1);
+    world.change("ada", rule).unwrap();
+    let changes: [fn(&mut GroupSpec); 2] = [|it| it.readiness = true, |it| it.cooldown_max_ms += 1];
+    for change in changes {
+        let mut spec = plain();
+        change(&mut spec);
+        let update = Command::UpdateGroup {
+            group: group("jobs/1"),
+            spec,
+            expected: None,
+        };
+        waits(&world.by("otto", update));
+    }
+}
+
+#[test]
 fn a_vacant_group_gets_no_other_spec_without_the_approvals_of_a_forced_transfer() {
     let mut world = governed();
     let (action, rule) = (Action::DeleteGroup, None);

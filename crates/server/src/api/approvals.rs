@@ -16,9 +16,10 @@ use crate::access::may_view;
 /// How long `quorate status` shows a change that was made without its approvals.
 const OVERRIDE_SHOWN_MS: u64 = 7 * 24 * 3_600_000;
 
-/// Another address can cut a member off, and its region decides the quorums.
+/// Another address can cut a member off, and so can a name that its certificate lacks. Its region
+/// decides the quorums.
 fn action_of_update(old: &Member, new: &Member) -> Action {
-    if old.peer_address != new.peer_address {
+    if old.peer_address != new.peer_address || old.name != new.name {
         Action::RemoveMember
     } else if old.region != new.region {
         Action::Reshape
@@ -272,5 +273,20 @@ impl ApiState {
         }
         let configuration = made?;
         Ok(members::membership(&configuration))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_name_counts_as_a_removal() {
+        let renamed = Member {
+            name: "s2".into(),
+            ..Member::default()
+        };
+        let action = action_of_update(&Member::default(), &renamed);
+        assert_eq!(action, Action::RemoveMember);
     }
 }
