@@ -287,6 +287,11 @@ impl AuthStore {
             .map(|(name, role)| (name.as_str(), role.as_ref()))
     }
 
+    /// Skips revisions for a restored cluster, so that it reuses none of the old one's tokens.
+    pub(crate) fn raise(&mut self, by: u64) {
+        self.revision += by;
+    }
+
     /// Whether a token made for the user at that revision is still valid.
     #[must_use]
     pub fn accepts_token_of(&self, user: &str, revision: u64) -> bool {

@@ -447,6 +447,21 @@ fn a_spec_that_can_keep_successors_out_needs_the_approvals_of_a_forced_transfer(
 }
 
 #[test]
+fn the_logins_of_a_restored_copy_are_void_in_the_original() {
+    let mut world = governed();
+    let restore = crate::Restore {
+        ttl_ms_longest: 0,
+        drift: quorate_types::DriftBound::default(),
+    };
+    let copy = world.state.clone().restored(&restore);
+    let later = grant("newcomer", role(AccessRole::Viewer, ""));
+    world.change("ada", later).unwrap();
+    let revision = copy.auth().revision();
+    assert!(copy.auth().accepts_token_of("amy", revision));
+    assert!(!world.state.auth().accepts_token_of("amy", revision));
+}
+
+#[test]
 fn a_vacant_group_gets_no_other_spec_without_the_approvals_of_a_forced_transfer() {
     let mut world = governed();
     let (action, rule) = (Action::DeleteGroup, None);
