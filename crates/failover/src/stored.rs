@@ -103,8 +103,8 @@ impl Stored {
         };
     }
 
-    /// Call it with an agent's first observation, before [`observe`](Self::observe). The file may be
-    /// an old one, and the database may have been in later tenures since. So a history that has
+    /// Call it with an agent's first observation, before [`observe`](Self::observe). The file may
+    /// be an old one, and the database may have been in later tenures since. So a history that has
     /// begun without a known cause is not this node's: only the peers can explain it.
     pub(crate) fn check_age(&mut self, seen: &Observation) {
         let is_known = |id: &String| self.lineages.iter().any(|it| it.history == *id);

@@ -433,7 +433,7 @@ impl Admission {
 
     /// Says which classes are overloaded, and whose requests wait most. `None` if none is.
     ///
-    /// Logins do not count: a few processes with a stale password would pause everybody's operations.
+    /// Logins do not count: a few processes with a stale password would pause all operations.
     pub(crate) fn overload(&self) -> Option<String> {
         let (now, shares) = (clock::now(), Class::ALL.iter().zip(&self.shares));
         let strained = shares

@@ -19,7 +19,9 @@ const OVERRIDE_SHOWN_MS: u64 = 7 * 24 * 3_600_000;
 /// Another address can cut a member off, and so can a name that its certificate lacks. Its region
 /// decides the quorums.
 fn action_of_update(old: &Member, new: &Member) -> Action {
-    if old.peer_address != new.peer_address || old.name != new.name {
+    // A member that etcd's API has added gets its name when it joins.
+    let is_renamed = old.name != new.name && !old.name.is_empty();
+    if old.peer_address != new.peer_address || is_renamed {
         Action::RemoveMember
     } else if old.region != new.region {
         Action::Reshape
@@ -281,12 +283,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_new_name_counts_as_a_removal() {
-        let renamed = Member {
-            name: "s2".into(),
+    fn a_new_name_counts_as_a_removal_unless_it_is_the_first() {
+        let named = |name: &str| Member {
+            name: name.into(),
             ..Member::default()
         };
-        let action = action_of_update(&Member::default(), &renamed);
-        assert_eq!(action, Action::RemoveMember);
+        let actions = ["s1", ""].map(|old| action_of_update(&named(old), &named("s2")));
+        assert_eq!(actions, [Action::RemoveMember, Action::ChangeMembers]);
     }
 }

@@ -113,7 +113,7 @@ pub(super) async fn follow(
 
 fn is_denial(error: &quorate_client::Error) -> bool {
     *error.kind() == quorate_client::ErrorKind::Denied
-        || error.to_string().contains("authentication failed")
+        || anyhow::Chain::new(error).any(|it| it.to_string().contains("authentication failed"))
 }
 
 fn load(file: &Path) -> Result<Option<Checkpoint>, Failure> {
