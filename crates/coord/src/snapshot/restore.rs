@@ -59,7 +59,9 @@ impl State {
         self.revision = Revision(self.revision.0 + RESTORE_RAISE);
         // First, because everything written below belongs to the new history.
         self.kv.raise(RESTORE_RAISE);
-        self.auth.raise(RESTORE_RAISE);
+        if self.has_planners() {
+            self.auth.raise(RESTORE_RAISE);
+        }
         self.void_groups(granting_from);
         self.expect_sessions();
         self.end_bound_sessions();

@@ -449,6 +449,7 @@ fn a_spec_that_can_keep_successors_out_needs_the_approvals_of_a_forced_transfer(
 #[test]
 fn the_logins_of_a_restored_copy_are_void_in_the_original() {
     let mut world = governed();
+    world.raise(3);
     let restore = crate::Restore {
         ttl_ms_longest: 0,
         drift: quorate_types::DriftBound::default(),
