@@ -53,7 +53,7 @@ impl DivergenceStore {
                     .take_if(|it| it.1 == tail.answered || !tail.state.is_open());
                 known.tail = tail.clone();
             } else {
-                // Its merge has begun all the same.
+                // A merge may have started just before `Abandon`, so keep its ledger id.
                 known.tail.ledger_id = tail.ledger_id.or(known.tail.ledger_id);
             }
             return Ok(());

@@ -72,7 +72,7 @@ struct Database {
     /// The last tenure that a peer was seen to serve.
     leader_seen: FencingToken,
     seen: Option<Seen>,
-    /// Whether this process has compared it with what is stored.
+    /// Whether this process has observed the database, and so has run `Stored::check_age`.
     was_observed: bool,
     /// Why the last finished order failed.
     outage: Option<Outage>,

@@ -386,7 +386,8 @@ fn quantity(quantity: Quantity) -> &'static str {
     }
 }
 
-/// Quotes a title that could end its parentheses, and so pass for the rest of the sentence.
+/// Formats "operation N (TITLE)". A title with parentheses or quotes is quoted, so that it cannot
+/// imitate the text after it.
 fn titled(operation: &impl std::fmt::Display, title: &str) -> String {
     match title.contains(['(', ')', '"']) {
         true => format!("operation {operation} ({title:?})"),

@@ -24,7 +24,7 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
-/// Quotes a name with spaces or punctuation, so that it cannot pass for the rest of a sentence.
+/// Quotes a name with spaces or punctuation, so that it cannot imitate the text around it.
 #[must_use]
 pub fn word(name: &str) -> String {
     match name.contains(|it: char| it.is_whitespace() || "\"(),".contains(it)) {

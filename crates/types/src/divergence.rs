@@ -111,8 +111,8 @@ pub struct TailReport {
     pub problem: Option<String>,
     /// The revision of the last order that the node has finished or refused.
     pub answered: Revision,
-    /// The leader's ledger in which a merge may have entered writes. It is reported before the
-    /// first of them, so that every copy of the tail can tell if that ledger is lost.
+    /// The id of the ledger in which the leader records this tail's merged writes. It is reported
+    /// before the first write, so that a later merge can detect that the ledger was lost.
     pub ledger_id: Option<u64>,
 }
 

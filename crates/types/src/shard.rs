@@ -68,8 +68,8 @@ pub struct ShardSpec {
 }
 
 impl ShardSpec {
-    /// W: how many replicas besides the leader have each acknowledged write. That is a majority in
-    /// all, unless the policy names the number of answers.
+    /// W: how many followers must confirm a write before it is acknowledged. By default they and
+    /// the leader are a majority. With `answers_min`, it is `replicas` minus that number.
     #[must_use]
     pub fn acks(&self) -> u32 {
         match self.group.policy {

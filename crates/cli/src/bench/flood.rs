@@ -360,8 +360,8 @@ pub(super) async fn measure(
     outcome
 }
 
-/// Drops the history once a second. Large values would fill the quota. Small ones would slow the
-/// servers at any load, and the flood would be compared with a light load on less data.
+/// Compacts once a second. Otherwise large values fill the quota, and a growing history slows small
+/// puts, which skews the comparison with the earlier light load.
 async fn compact_forever(connection: &Connection) -> std::convert::Infallible {
     let [status, compact] = ["Maintenance/Status", "KV/Compact"]
         .map(|it| connection.method(&format!("etcdserverpb.{it}")));

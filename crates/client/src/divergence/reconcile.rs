@@ -215,7 +215,7 @@ impl Manifest {
     /// Refuses the pass if this or another copy of the tail was merged with a different ledger.
     /// Before a merge, it records the id on disk and at the servers.
     ///
-    /// The id is older than the list, so the list has every merge that used an earlier ledger.
+    /// Get `id` before calling: then the servers already list every merge with an earlier ledger.
     async fn check_ledger<S>(
         &mut self,
         path: &Path,

@@ -287,7 +287,8 @@ impl AuthStore {
             .map(|(name, role)| (name.as_str(), role.as_ref()))
     }
 
-    /// Skips revisions for a restored cluster, so that it reuses none of the old one's tokens.
+    /// Skips revisions at a restore. Tokens name a revision, so both clusters must not reuse the
+    /// same numbers.
     pub(crate) fn raise(&mut self, by: u64) {
         self.revision += by;
     }

@@ -150,8 +150,8 @@ pub(super) fn print(context: &Context, line: &Line) -> anyhow::Result<()> {
     }
 }
 
-/// Says so if a bound of `times` is before the log's first item. That need not be `audit on`: see
-/// [`leaders`].
+/// Prints a note if `--since` or `--until` is before the first item. At feature level 2 that item
+/// need not be `audit on`.
 async fn note_beginning(
     client: &Client,
     size: u64,
