@@ -14,6 +14,7 @@ use crate::leader::Leading;
 use crate::log::Log;
 use crate::seen::{Past, Seen};
 use crate::snapshot::{Chunk, Incoming};
+use crate::transfer::Applying;
 use crate::{
     AppendOutcome, Boot, Config, Configuration, Entry, HardState, LogPosition, Message, Output,
     Pace, Payload, PeerProgress, Role, RoundId, SnapshotMeta, Write, WriteSeq,
@@ -42,6 +43,7 @@ pub struct Consensus<C> {
 
     pub(crate) hard_state: HardState,
     pub(crate) disk: Disk,
+    pub(crate) applying: Applying,
 
     pub(crate) log: Log<C>,
     pub(crate) history: History,
@@ -173,6 +175,7 @@ impl<C: Payload> Consensus<C> {
                 repair,
                 is_stalled: false,
             },
+            applying: Applying::default(),
             log,
             history,
             commit: snapshot.last.index,
@@ -561,6 +564,12 @@ impl<C: Payload> Consensus<C> {
         self.leading
             .as_ref()
             .is_some_and(|leading| leading.transfer.is_some())
+    }
+
+    /// At a leader: the size of the entries after the commit index.
+    #[must_use]
+    pub fn uncommitted_bytes(&self) -> usize {
+        self.leading.as_ref().map_or(0, |it| it.uncommitted_bytes)
     }
 
     /// The timing in force, as far as this replica knows.

@@ -48,6 +48,7 @@ impl<C: Payload + Hash> Consensus<C> {
                     repair,
                     is_stalled,
                 },
+            applying: _, // The model applies nothing.
             log,
             history,
             snapshot,

@@ -180,13 +180,8 @@ impl<C: Payload> Consensus<C> {
 
     /// Does what is due at a leader.
     pub(crate) fn on_leader_tick(&mut self, now: Time, out: &mut Vec<Output<C>>) {
-        let leading = self.leading.as_mut().expect("a leader leads");
-        if let Some(transfer) = &leading.transfer
-            && now >= transfer.deadline
-        {
-            // The target did not take over in time (thesis, section 3.10).
-            leading.transfer = None;
-        }
+        self.expire_transfer(now);
+        let leading = self.leading.as_ref().expect("a leader leads");
         if now >= leading.quorum_until && !self.passes_check_quorum(now) {
             self.step_down_without_quorum(now, out);
             return;

@@ -1,11 +1,17 @@
 //! Transfers of leadership (thesis, section 3.10).
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use quorate_types::{ReplicaId, Term, Time};
 
 use crate::placement::LAG_MAX;
-use crate::{Consensus, Message, Output, Payload, Role, TransferError};
+use crate::{Consensus, LogPosition, Message, Output, Payload, Role, TransferError};
+
+/// The longest time that a transfer waits for the leader to apply its log.
+const OWN_WAIT_MAX: Duration = Duration::from_secs(30);
+/// The target may be slower, so it gets as long again, but at most this.
+const TARGET_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A transfer under way. Proposals are refused while the target catches up.
 #[derive(Clone, Copy, Debug)]
@@ -14,12 +20,23 @@ pub(crate) struct Transfer {
     /// When it is abandoned.
     pub(crate) deadline: Time,
     pub(crate) is_told: bool,
+    began_at: Time,
+}
+
+/// Holds a transfer back while entries take long to apply, since a new leader serves nobody until
+/// it has applied them (protocol, section 1, large entries).
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Applying {
+    is_busy: bool,
+    /// Who asked this replica to stand meanwhile, in which term, and where the log ended then.
+    asked: Option<(ReplicaId, Term, LogPosition)>,
 }
 
 impl<C: Payload> Consensus<C> {
     /// Hands leadership to `to`, or to the best voter that is nearly caught up. Proposals are
     /// refused until the target takes over, reported by [`Output::RoleChanged`], or until this
-    /// replica gives up after a detection timeout and leads on.
+    /// replica gives up after a detection timeout and leads on. That time begins once this replica
+    /// is [not busy](Self::note_apply).
     ///
     /// # Errors
     /// [`TransferError`]: nothing was begun; each variant says what to do.
@@ -68,6 +85,7 @@ impl<C: Payload> Consensus<C> {
             to,
             deadline: now + window,
             is_told: false,
+            began_at: now,
         });
         self.on_target_matched(to, out);
         self.send_appends(now, to, out);
@@ -139,6 +157,41 @@ impl<C: Payload> Consensus<C> {
             .map(|(peer, _)| *peer)
     }
 
+    /// Says whether an entry is being applied that may take long. Transfers wait for that, both at
+    /// the leader and at its target.
+    pub fn note_apply(&mut self, now: Time, is_busy: bool, out: &mut Vec<Output<C>>) {
+        let was_busy = std::mem::replace(&mut self.applying.is_busy, is_busy);
+        if is_busy || !was_busy || self.stopped {
+            return;
+        }
+        // A longer log shows that the leader has given up.
+        if let Some((from, term, last)) = self.applying.asked.take()
+            && last == self.log.last()
+        {
+            self.on_timeout_now(now, from, term, out);
+        }
+        let window = self.window();
+        if let Some(transfer) = self.leading.as_mut().and_then(|it| it.transfer.as_mut()) {
+            transfer.deadline = now + window + now.since(transfer.began_at).min(TARGET_WAIT_MAX);
+            let to = transfer.to;
+            self.on_target_matched(to, out);
+        }
+        self.end_call(now, out);
+    }
+
+    /// Abandons a transfer whose target did not take over in time (thesis, section 3.10).
+    pub(crate) fn expire_transfer(&mut self, now: Time) {
+        let (window, is_busy) = (self.window(), self.applying.is_busy);
+        let leading = self.leading.as_mut().expect("a leader leads");
+        let Some(transfer) = leading.transfer.as_mut().filter(|it| now >= it.deadline) else {
+            return;
+        };
+        match is_busy && now.since(transfer.began_at) < OWN_WAIT_MAX {
+            true => transfer.deadline = now + window,
+            false => leading.transfer = None,
+        }
+    }
+
     /// Tells the target to stand once it has the whole log.
     pub(crate) fn on_target_matched(&mut self, peer: ReplicaId, out: &mut Vec<Output<C>>) {
         let last = self.log.last().index;
@@ -152,7 +205,7 @@ impl<C: Payload> Consensus<C> {
             .progress
             .get(&peer)
             .is_some_and(|progress| progress.matched == last);
-        if transfer.to == peer && !transfer.is_told && has_all {
+        if transfer.to == peer && !transfer.is_told && has_all && !self.applying.is_busy {
             transfer.is_told = true;
             let term = self.hard_state.term;
             self.send(peer, Message::TimeoutNow { term }, out);
@@ -171,7 +224,9 @@ impl<C: Payload> Consensus<C> {
         let is_asked = term == self.hard_state.term
             && self.role == Role::Follower
             && self.leader == Some(from);
-        if is_asked && self.may_stand() {
+        if is_asked && self.applying.is_busy {
+            self.applying.asked = Some((from, term, self.log.last()));
+        } else if is_asked && self.may_stand() {
             self.campaign(now, out);
         }
     }

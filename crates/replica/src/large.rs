@@ -92,6 +92,12 @@ pub(crate) struct Ahead {
 }
 
 impl Replica {
+    /// Whether another thread is applying an entry for this replica.
+    pub(crate) fn is_applying_large(&self) -> bool {
+        let ahead = self.applied.ahead.as_ref();
+        self.applied.under_way.is_some() || ahead.is_some_and(|it| it.result.is_none())
+    }
+
     /// Has the next entry applied ahead if it is a large one. Looks at each entry once.
     pub(crate) fn apply_ahead(&mut self, out: &mut Vec<Output>) {
         let next = self.applied.index.next();

@@ -13,6 +13,7 @@ use quorate_types::{
 
 use crate::ballots::KeysHeard;
 use crate::call::{Proposal, Refusal, Request, Response};
+use crate::congestion::Congestion;
 use crate::lease::{Leases, Logged};
 use crate::output::Output;
 use crate::pending::{Confirming, Origin, Queued};
@@ -63,7 +64,7 @@ impl Lead {
         for (session, age_ms) in ages_ms {
             let at = now - Duration::from_millis(age_ms);
             match &mut self.serving {
-                Some(serving) => serving.leases.spoke_elsewhere(session, at),
+                Some(serving) => serving.leases.postpone_mark(session, at),
                 None => {
                     let newest = self.spoken.entry(session).or_insert(at);
                     *newest = at.max(*newest);
@@ -106,6 +107,7 @@ pub(crate) struct Serving {
     /// The last entry that marks silent sessions. Marks are renewed only once it is applied, so that
     /// writes wait for one such entry at most.
     marking: LogIndex,
+    congestion: Congestion,
     /// Which servers need to be told again what silent sessions have left.
     pub(crate) renewal: Renewal,
     /// No own command is proposed before this, because the log refused one.
@@ -222,6 +224,10 @@ impl Replica {
             self.take_over(now);
         }
         self.serve_queued(now, orders, out);
+        let (commit, last) = (self.commit(), self.last_index());
+        let bytes = self.consensus.uncommitted_bytes();
+        let serving = self.serving_mut().expect("it serves");
+        serving.congestion.note(now, commit, last, bytes);
         self.end_silence(now, orders);
         self.renew_marks(now, orders);
         self.end_revoked(now, orders);
@@ -252,6 +258,7 @@ impl Replica {
             refused_ends: RefusedEnds::default(),
             unmarking: BTreeMap::new(),
             marking: LogIndex::ZERO,
+            congestion: Congestion::default(),
             renewal,
             retry_at: Time::ZERO,
             spread: SpreadPace::new(),
@@ -724,7 +731,12 @@ impl Replica {
                 Err(_) => return,
             }
         }
-        if !due.silent.is_empty() {
+        let serving = self.serving_mut().expect("it still serves");
+        if serving.congestion.is_congested(now) {
+            for (session, _) in due.silent {
+                serving.leases.postpone_mark(session, now);
+            }
+        } else if !due.silent.is_empty() {
             // If the log refuses them, they stay due.
             let _ = self.mark(now, due.silent, orders);
         }

@@ -333,8 +333,8 @@ impl Leases {
             .map_or(Logged::Heard, |lease| lease.logged)
     }
 
-    /// Another server heard the session at `at`. That postpones its mark, but not its expiry.
-    pub(crate) fn spoke_elsewhere(&mut self, session: SessionKey, at: Time) {
+    /// Counts the session's silence from `at`: for its mark, but not for its expiry.
+    pub(crate) fn postpone_mark(&mut self, session: SessionKey, at: Time) {
         self.edit(session, |lease, _| {
             lease.mark_at = lease.mark_at.max(at + lease.silence_max);
         });

@@ -10,6 +10,7 @@ mod ballots;
 mod call;
 mod comparison;
 mod config;
+mod congestion;
 mod disk;
 mod feed;
 mod input;

@@ -192,6 +192,11 @@ impl Replica {
         }
         self.settle(now, orders, out);
         self.apply_ahead(out);
+        let mut orders = Vec::new();
+        (self.consensus).note_apply(now, self.is_applying_large(), &mut orders);
+        if !orders.is_empty() {
+            self.settle(now, orders, out);
+        }
         self.name_entry(now, out);
         self.time_out_calls(now, out);
         self.pending

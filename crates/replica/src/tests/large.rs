@@ -162,6 +162,42 @@ fn a_new_leader_that_applies_for_longer_than_a_ttl_expires_nobody_who_was_kept_w
 }
 
 #[test]
+fn a_handover_waits_for_a_large_entry_so_that_keep_alives_are_answered_throughout() {
+    // How much longer the followers take than the leader, and whether the first attempt waits.
+    for (lag_ms, is_patient) in [(0, true), (1_500, true), (4_000, false)] {
+        let mut cluster = Cluster::of(3);
+        cluster.run(ms(1_000));
+        let (_, session) = cluster.lead("g", "n1");
+        let (old, all) = (cluster.leader(), [1, 2, 3].map(ReplicaId));
+        for id in all {
+            cluster.slow_down(id);
+        }
+        let large = cluster.create(old, "many/", 101);
+        cluster.run(ms(10));
+        cluster.step(old, Input::HandOver);
+        for tick in 0..=30 + lag_ms / 100 {
+            cluster.run(ms(100));
+            assert_eq!(cluster.leader(), old);
+            assert!(cluster.is_kept_alive(old, session, tick + 1));
+            if tick == 30 {
+                cluster.finish(old);
+            }
+        }
+        assert!(matches!(cluster.answers[&large], Response::Applied { .. }));
+        let write = cluster.create(old, "few/", 1);
+        cluster.run(ms(1));
+        let is_refused = matches!(cluster.answers[&write], Response::Refused(_));
+        assert_eq!(is_refused, is_patient);
+        for id in all {
+            cluster.finish(id);
+        }
+        cluster.run(ms(10));
+        assert_eq!(cluster.leader() != old, is_patient);
+        assert!(cluster.is_kept_alive(old, session, 100));
+    }
+}
+
+#[test]
 fn a_step_applies_no_more_than_its_share_of_many_small_entries() {
     let mut cluster = Cluster::of(3);
     cluster.run(ms(1_000));

@@ -61,6 +61,33 @@ fn a_session_silent_for_half_its_ttl_is_marked_and_a_keep_alive_takes_the_mark_a
 }
 
 #[test]
+fn a_late_keep_alive_does_not_wait_behind_large_entries_and_a_dead_node_still_expires() {
+    use quorate_coord::kv::{KvOp, Put};
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let (_, session) = cluster.lead("g", "n1");
+    let leader = cluster.leader();
+    // Heartbeats get through, and entries do not.
+    cluster.stuck.extend([1, 2, 3].map(ReplicaId));
+    cluster.stuck.remove(&leader);
+    let op = KvOp::Put(Put {
+        key: "key".into(),
+        value: vec![0; 1 << 20].as_slice().into(),
+        ..Put::default()
+    });
+    cluster.call(leader, proposal(7, Command::Kv { caller: None, op }));
+    cluster.run(ms(800));
+    let answer = cluster.keep_alive(leader, session, 1);
+    assert!(matches!(answer, Response::KeptAlive { .. }), "{answer:?}");
+    let last = cluster.replicas[&leader].last_index();
+    cluster.run(ms(1_020));
+    let expiry = cluster.replicas[&leader]
+        .consensus()
+        .entries(last.next(), last.next());
+    assert!(format!("{expiry:?}").contains("ExpireSessions"));
+}
+
+#[test]
 fn a_dead_nodes_session_ends_though_leaders_change_more_often_than_its_ttl() {
     for offset in [0, 100, 200, 300, 400, 499] {
         let mut cluster = Cluster::of(3);
