@@ -20,7 +20,9 @@ impl ApiState {
         caller: &Caller,
         request: GetOverload,
     ) -> Result<OverloadView, ApiError> {
-        let version = (self.read(caller, request.freshness, Action::View, None)).await?;
+        // No rate limit applies: this is how a limited user finds out why it is refused.
+        let version = self.version_at(request.freshness).await?;
+        crate::access::allow(&version.state, &caller.principal, Action::View, None)?;
         let overload = version.state.overload();
         Ok(OverloadView::new(
             overload.mode(),

@@ -106,7 +106,7 @@ impl Election for Etcd {
             ..below(&prefix)
         };
         self.range_as(&request, &range).await?;
-        let observer = Observer::new(self.clone(), prefix);
+        let observer = Observer::new(self.clone(), &self.caller(&request)?, prefix).await?;
         let stream = futures_util::stream::unfold(Some(observer), |observer| async {
             let mut observer = observer?;
             match observer.next().await {

@@ -1,14 +1,16 @@
 //! Observing an election: the current leader, then each change.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
-use quorate_coord::kv::{Blob, KeyValue, KvChange, KvError, KvStore, Range};
+use quorate_coord::kv::{Blob, KeyValue, KvChange, KvError, KvOp, KvStore, Range};
 use quorate_wire::etcd::v3electionpb as election;
 use tonic::Status;
 
+use super::kv::MANY_KEYS;
 use super::line::below;
 use super::waiting::Follow;
-use super::{Etcd, convert, errors};
+use super::{Caller, Etcd, convert, errors};
 
 /// The candidates that each observer remembers. Thousands may observe, and as many stand.
 const CANDIDATES_MAX: usize = 32;
@@ -20,14 +22,20 @@ pub(super) struct Observer {
 }
 
 impl Observer {
-    pub(super) fn new(etcd: Etcd, prefix: Blob) -> Self {
-        let version = etcd.api.publisher.version();
-        let leaders = Leaders::new(prefix, version.state.kv());
-        Self {
+    pub(super) async fn new(etcd: Etcd, caller: &Caller, prefix: Blob) -> Result<Self, Status> {
+        let publisher = Arc::clone(&etcd.api.publisher);
+        let scan = KvOp::Range(below(&prefix));
+        let is_long = (publisher.version().state.kv().read_bytes(&scan, MANY_KEYS)).is_none();
+        let find = move || Leaders::new(prefix, publisher.version().state.kv());
+        let leaders = match is_long {
+            true => etcd.aside(caller, || Ok((find(), 0))).await?.into_inner(),
+            false => find(),
+        };
+        Ok(Self {
             etcd,
             leaders,
             follow: None,
-        }
+        })
     }
 
     /// The next leader to report.
