@@ -59,7 +59,7 @@ use crate::config::{ServerConfig, TimingConfig};
 use crate::contact::Contact;
 use crate::membership::Known;
 use crate::metrics::Metrics;
-use crate::peer::{Levels, Peers};
+use crate::peer::{Introduction, Levels, Peers};
 use crate::publish::kv_hub::KvHub;
 use crate::publish::node_hub::NodeHub;
 use crate::publish::{Publisher, Version};
@@ -96,6 +96,8 @@ pub(crate) struct ApiState {
     pub(crate) membership: tokio::sync::watch::Receiver<Arc<Known>>,
     pub(crate) tls: TlsPorts,
     pub(crate) certificates: Ports,
+    /// For the names in the peers' certificates.
+    pub(crate) introduction: Arc<Introduction>,
     /// This member's key, for proofs.
     pub(crate) key: MemberKey,
     pub(crate) drift: DriftBound,

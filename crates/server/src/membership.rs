@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_consensus::{Configuration, Member};
+use quorate_consensus::{Configuration, Member, MemberChange};
 use quorate_types::{ConfigEpoch, ReplicaId};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -97,10 +97,29 @@ impl Known {
 
     /// The member that a certificate names, if it names another member and not also `id`.
     pub(crate) fn named_instead(&self, id: ReplicaId, names: &Names) -> Option<ReplicaId> {
-        let members = self.members().iter();
-        let mut named = members.filter(|(_, member)| names.has(&member.name));
-        let first = named.next()?.0;
-        (*first != id && named.all(|(other, _)| *other != id)).then_some(*first)
+        named_instead(self.members(), id, names)
+    }
+
+    /// A member whose certificate would name only others after a change of the members' names.
+    pub(crate) fn cut_off_by(
+        &self,
+        change: &MemberChange,
+        certificates: &BTreeMap<ReplicaId, Names>,
+    ) -> Option<ReplicaId> {
+        let (id, member) = match change {
+            MemberChange::AddLearner { member, .. } => (ReplicaId::ZERO, member),
+            MemberChange::Update { id, member }
+            | MemberChange::UpdateIfUnchanged { id, member, .. } => (*id, member),
+            _ => return None,
+        };
+        let mut after = self.members().clone();
+        after.insert(id, member.clone());
+        let mut cut_off = certificates.iter().filter(|(id, names)| {
+            self.members().contains_key(id)
+                && self.named_instead(**id, names).is_none()
+                && named_instead(&after, **id, names).is_some()
+        });
+        cut_off.next().map(|(id, _)| *id)
     }
 
     /// The membership version without `id`, if `id` was removed for good. All other peers of the
@@ -110,6 +129,16 @@ impl Known {
         let is_removed = self.committed && self.configuration.was_removed(id);
         is_removed.then_some(self.configuration.epoch)
     }
+}
+
+fn named_instead(
+    members: &BTreeMap<ReplicaId, Member>,
+    id: ReplicaId,
+    names: &Names,
+) -> Option<ReplicaId> {
+    let mut named = members.iter().filter(|(_, member)| names.has(&member.name));
+    let first = named.next()?.0;
+    (*first != id && named.all(|(other, _)| *other != id)).then_some(*first)
 }
 
 /// Keeps the links of [`Peers`] in line with the membership.

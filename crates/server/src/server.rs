@@ -56,6 +56,8 @@ const APPLY_EFFORT_MAX: usize = 500;
 const APPEND_BYTES_MAX: usize = 1024 * 1024;
 /// How long a removed member keeps running to send its last messages.
 const LAST_WORDS: Duration = Duration::from_millis(500);
+/// How often a stopping leader tries to hand over.
+const HAND_OVER_EVERY: Duration = Duration::from_secs(1);
 /// How long a stopping server waits for the calls under way.
 const LAST_CALLS: Duration = Duration::from_millis(250);
 const APPENDS_IN_FLIGHT_MAX: usize = 64;
@@ -392,6 +394,7 @@ fn start(
         members: membership.clone(),
         data_dir: data_dir.clone(),
         disks: std::sync::Mutex::default(),
+        certificates: std::sync::Mutex::default(),
         origin: std::sync::OnceLock::new(),
     });
     let (record_exchange, fetcher) = Exchange::new(
@@ -422,6 +425,7 @@ fn start(
             peer: config.peer_tls.is_some(),
         },
         certificates: tls.clone(),
+        introduction: Arc::clone(&introduction),
         key,
         drift: config.drift,
         record: record_exchange.view.clone(),
@@ -713,8 +717,15 @@ impl RunningServer {
     pub async fn leave(&mut self) {
         if self.role_view().role == Role::Leader && self.has_possible_successor() {
             tracing::info!("handing the backbone's leadership over");
-            self.inbox.push(Input::HandOver);
+            // An attempt fails while its successor lags.
+            let asking = async {
+                loop {
+                    self.inbox.push(Input::HandOver);
+                    tokio::time::sleep(HAND_OVER_EVERY).await;
+                }
+            };
             tokio::select! {
+                () = asking => {}
                 () = self.succeeded() => {}
                 () = self.left_alone() => tracing::info!("the other servers have stopped, too"),
                 // The peers cannot be reached, or are too far behind.

@@ -11,13 +11,27 @@ use super::{ApiState, refusal};
 use crate::config::{CLIENT_PORT, ConfigError, PEER_PORT, address_of_member, check_name};
 
 impl ApiState {
+    /// Refuses a change that would cut a member off, or lose the audit log.
+    pub(crate) async fn check_members(&self, change: &MemberChange) -> Result<(), String> {
+        let seen = self.introduction.certificates.lock().map(|it| it.clone());
+        let mut certificates = seen.expect("no holder of this lock panics");
+        certificates.extend((self.certificates.peer.iter()).map(|it| (self.own, it.names())));
+        let cut_off = self.membership.borrow().cut_off_by(change, &certificates);
+        if let Some(id) = cut_off {
+            return Err(format!(
+                "the certificate of member {id} would then name only other members, and be refused: choose another name, or give it another certificate first"
+            ));
+        }
+        Ok(self.check_audit_copy(change).await?)
+    }
+
     /// Changes the membership through the leader.
     pub(super) async fn make_members(
         &self,
         change: MemberChange,
         dry_run: bool,
     ) -> Result<Arc<Configuration>, ApiError> {
-        let checked = self.check_audit_copy(&change).await;
+        let checked = self.check_members(&change).await;
         checked.map_err(|why| ApiError::new(ApiErrorKind::MembershipRefused, why))?;
         let change = Box::new(change);
         match self

@@ -97,7 +97,7 @@ impl Etcd {
         change: MemberChange,
         dry_run: bool,
     ) -> Result<Arc<Configuration>, Status> {
-        (self.api.check_audit_copy(&change).await).map_err(Status::failed_precondition)?;
+        (self.api.check_members(&change).await).map_err(Status::failed_precondition)?;
         let call = Call::ChangeMembers {
             change: Box::new(change),
             dry_run,

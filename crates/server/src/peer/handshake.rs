@@ -180,6 +180,8 @@ pub(crate) struct Introduction {
     pub(crate) data_dir: SharedDataDir,
     /// The disks seen since the start, so that the file is read and written once per peer.
     pub(crate) disks: Mutex<BTreeMap<ReplicaId, u64>>,
+    /// The names in the certificate that each peer has shown last.
+    pub(crate) certificates: Mutex<BTreeMap<ReplicaId, Names>>,
 }
 
 impl Introduction {
@@ -371,7 +373,10 @@ impl Introduction {
             });
         }
         self.levels.check(self.own, theirs.from, theirs.features)?;
-        self.check_disk(theirs.from, theirs.disk_id).await
+        self.check_disk(theirs.from, theirs.disk_id).await?;
+        let certificates = self.certificates.lock();
+        (certificates.expect("no holder of this lock panics")).insert(theirs.from, names.clone());
+        Ok(())
     }
 
     /// Refuses a member with another disk than before, since it may have forgotten its votes

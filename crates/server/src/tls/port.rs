@@ -6,7 +6,7 @@ use arc_swap::ArcSwap;
 use quorate_types::WallTime;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::{TlsError, names, peer_client_config, server_config};
+use super::{Names, TlsError, names, peer_client_config, server_config};
 use crate::config::{ServerConfig, TlsFiles};
 
 /// One port with TLS. A reload affects new connections only.
@@ -24,6 +24,7 @@ struct Current {
     /// For the peer port only.
     connector: Option<TlsConnector>,
     expiry: Option<WallTime>,
+    names: Names,
 }
 
 impl Current {
@@ -31,10 +32,13 @@ impl Current {
         let is_peer = name == PEER;
         let protocols: &[&[u8]] = if is_peer { &[] } else { &[b"h2", b"http/1.1"] };
         let connector = is_peer.then(|| peer_client_config(files)).transpose()?;
+        let acceptor = server_config(files, protocols)?.into();
+        let chain = super::chain(&files.cert, "certificate")?;
         Ok(Self {
-            acceptor: server_config(files, protocols)?.into(),
+            acceptor,
             connector: connector.map(TlsConnector::from),
-            expiry: names::expiry(&super::chain(&files.cert, "certificate")?),
+            expiry: names::expiry(&chain),
+            names: Names::of(Some(&chain)),
         })
     }
 }
@@ -66,6 +70,11 @@ impl Port {
     /// When the current certificate expires.
     pub(crate) fn expiry(&self) -> Option<WallTime> {
         self.current.load().expiry
+    }
+
+    /// The names in the current certificate.
+    pub(crate) fn names(&self) -> Names {
+        self.current.load().names.clone()
     }
 
     /// Reloads the files if they have changed, and returns whether they have.

@@ -257,6 +257,51 @@ async fn a_member_cannot_speak_as_another_by_its_own_certificate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_member_gets_a_name_that_would_void_the_certificate_of_another() {
+    use quorate_wire::api::{ChangeMembers, MemberChange, MemberUpdate, NewMember};
+    let authority = Authority::new("Test CA");
+    let cluster = Cluster::start_with(3, |config| {
+        let hosts = [config.client_listen.ip().to_string()];
+        config.peer_tls = Some(authority.issue(&format!("host-{}", config.name), &hosts));
+    })
+    .await;
+    cluster.leader().await;
+    cluster.converge().await;
+    let client = cluster.client(cluster.leader().await).await;
+    let add = |name: &str| MemberChange::Add {
+        id: None,
+        member: NewMember {
+            name: name.into(),
+            peer_address: "127.0.0.1:1".into(),
+            client_address: "127.0.0.1:2".into(),
+            ..NewMember::default()
+        },
+    };
+    let rename = |name: &str| MemberChange::Update {
+        id: cluster.server(0).id(),
+        update: MemberUpdate {
+            name: Some(name.into()),
+            ..MemberUpdate::default()
+        },
+    };
+    let refused = [
+        add("host-s1"),
+        add("host-s2"),
+        add("host-s3"),
+        rename("host-s2"),
+    ];
+    let allowed = [add("host-s4"), rename("host-s1")];
+    let cases = (refused.map(|it| (it, true)).into_iter()).chain(allowed.map(|it| (it, false)));
+    for (change, is_refused) in cases {
+        let (dry_run, timeout) = (true, Duration::from_secs(30));
+        let request = ChangeMembers { change, dry_run };
+        let error = client.change_members(request, timeout).await.err();
+        let names_certificate = error.map(|it| it.message.contains("certificate"));
+        assert_eq!(names_certificate, is_refused.then_some(true));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_expired_certificate_is_found_before_the_start() {
     let authority = Authority::new("Test CA");
     let cluster = Cluster::start(1).await;
