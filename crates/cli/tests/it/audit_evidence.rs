@@ -199,6 +199,12 @@ fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
     restored
         .run(&["audit", "prove", "0", &new])
         .fails(4, "has an export");
+    fs::write(&new, "{\"keys\": []}").unwrap();
+    for verb in [&["export"][..], &["prove", "0"]] {
+        restored
+            .run(&[&["audit"], verb, &[&new]].concat())
+            .fails(4, "something other than an export");
+    }
 }
 
 #[test]

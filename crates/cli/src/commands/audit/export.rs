@@ -141,11 +141,16 @@ pub(super) fn extent(from: u64, size: u64) -> String {
     }
 }
 
-/// The first line of the export or proof that a file holds.
-fn saved_head(path: &Path) -> Option<Head> {
-    let lines = path.is_file().then(|| input::read_lines(path))?.ok()?;
+/// The first line of the export or proof that a file holds; `None` if it is missing or empty.
+/// Refuses any other content, such as the key file.
+fn saved_head(path: &Path) -> anyhow::Result<Option<Head>> {
+    if !path.metadata().is_ok_and(|it| it.is_file() && it.len() > 0) {
+        return Ok(None);
+    }
+    let lines = input::read_lines(path).into_iter().flatten();
     let first = lines.map_while(Result::ok).find(|it| !it.trim().is_empty());
-    serde_json::from_str(&first?).ok()
+    let head = first.and_then(|it| serde_json::from_str(&it).ok());
+    (head.map(Some)).ok_or_else(|| irreplaceable(path, "something other than an export"))
 }
 
 fn irreplaceable(path: &Path, has: &str) -> anyhow::Error {
@@ -156,7 +161,7 @@ fn irreplaceable(path: &Path, has: &str) -> anyhow::Error {
 
 /// Refuses to replace an export of another log, or one that has items before number `from`.
 async fn check_replaceable(client: &Client, path: &Path, from: u64) -> anyhow::Result<()> {
-    let Some(head) = saved_head(path) else {
+    let Some(head) = saved_head(path)? else {
         return Ok(());
     };
     let doing = || format!("compare the log with the export `{}`", path.display());
@@ -211,7 +216,7 @@ pub(crate) fn export_rescued(log: &RescuedLog, path: &Path) -> anyhow::Result<St
 }
 
 pub(super) async fn prove(context: &Context, number: u64, path: &Path) -> anyhow::Result<u8> {
-    if saved_head(path).is_some_and(|it| it.proof.is_none()) {
+    if saved_head(path)?.is_some_and(|it| it.proof.is_none()) {
         return Err(irreplaceable(path, "an export"));
     }
     let client = context.client()?;
