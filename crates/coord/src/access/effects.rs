@@ -1,8 +1,8 @@
 //! The approvals that a command needs, by what it would do (docs/guides/access.md#approvals).
 
 use quorate_types::{
-    AccessRole, Action, ApprovalRule, DeposeQuorum, ElectionPolicy, GroupName, GroupSpec,
-    OperationPlan, OverduePolicy, SessionId, SessionKey, ShardOrder, StepCondition,
+    AccessRole, Action, ApprovalRule, GroupSpec, OperationPlan, OverduePolicy, SessionId,
+    SessionKey, ShardOrder, ShardSpec, StepCondition,
 };
 
 use super::AccessChange;
@@ -21,25 +21,27 @@ fn is_abrupt(spec: &GroupSpec) -> bool {
     spec.handover_overdue == OverduePolicy::Revoke && spec.handover_deadline_ms < HANDOVER_MS_MIN
 }
 
-/// Whether a tenure could be revoked sooner under the new spec, or a stale node or none be elected.
-fn protects_less(old: &GroupSpec, new: &GroupSpec, polls: bool) -> bool {
-    let revoked_after = |it: &GroupSpec| match it.handover_overdue {
-        OverduePolicy::Revoke => it.handover_deadline_ms,
-        OverduePolicy::Abort => u64::MAX,
+/// Whether two specs differ in more than which eligible node leads. The harmless settings are
+/// listed, because almost any other can cut a tenure or keep a successor out, in some combination.
+fn changes_safety(old: &GroupSpec, new: &GroupSpec) -> bool {
+    let harmless_undone = GroupSpec {
+        prefer: old.prefer.clone(),
+        weight: old.weight,
+        spread: old.spread,
+        minimum_tenure_ms: old.minimum_tenure_ms,
+        ..new.clone()
     };
-    let deposes_sooner = match (old.depose_quorum, new.depose_quorum) {
-        (DeposeQuorum::Reports { min: old }, DeposeQuorum::Reports { min: new }) => new < old,
-        (old, new) => new != old && new != DeposeQuorum::Off,
+    harmless_undone != *old
+}
+
+/// Whether two specs differ in where a set's replicas are, or how many.
+fn changes_placement(old: &ShardSpec, new: &ShardSpec) -> bool {
+    let harmless_undone = ShardSpec {
+        loads_max: old.loads_max,
+        group: old.group.clone(),
+        ..new.clone()
     };
-    revoked_after(new) < revoked_after(old)
-        || deposes_sooner
-        || new.depose_quorum != DeposeQuorum::Off && new.depose_window_ms > old.depose_window_ms
-        || new.policy != old.policy
-        || new.readiness && !old.readiness
-        || (polls || new.readiness) && new.prepare_deadline_ms < old.prepare_deadline_ms
-        || new.cooldown_ms > old.cooldown_ms
-        || new.cooldown_max_ms > old.cooldown_max_ms
-        || polls && new.require != old.require
+    harmless_undone != *old || old.group.require != new.group.require
 }
 
 fn drains(plan: &OperationPlan) -> bool {
@@ -159,52 +161,7 @@ impl State {
             Command::SteerShards {
                 order: ShardOrder::Drain { .. } | ShardOrder::Move { .. },
             } => vec![Action::Drain],
-            Command::Shards(ShardCommand::Resize(it)) => {
-                let old = self.shard_spec(&it.set);
-                // Even an addition shrinks a set that is short of several replicas.
-                let shrinks = !it.is_added || old.is_some_and(|old| it.replicas < old.replicas);
-                // Only the freshest policy keeps W; the others take a majority.
-                let changes_acks = old.is_some_and(|old| {
-                    !matches!(old.group.policy, ElectionPolicy::Freshest { .. })
-                        && it.replicas / 2 != old.acks()
-                });
-                [
-                    only_if(shrinks || changes_acks, Action::ForcedTransfer),
-                    only_if(shrinks, Action::Drain),
-                ]
-                .concat()
-            }
-            Command::SteerShards {
-                order: ShardOrder::Change { set, spec },
-            } => {
-                let old = self.shard_spec(set).unwrap_or(spec);
-                let shrinks = spec.replicas < old.replicas;
-                // A lower W protects less. With a higher one, polls can miss the writes of clients
-                // that still wait for the old number, as those of Redis do.
-                let changes_acks = spec.acks() != old.acks();
-                let evicts = shrinks
-                    || spec.group.require != old.group.require
-                    || spec.spread != old.spread
-                    || spec.away_max_ms < old.away_max_ms;
-                [
-                    only_if(
-                        shrinks || changes_acks || self.may_cut_tenure(&envelope.command),
-                        Action::ForcedTransfer,
-                    ),
-                    only_if(evicts, Action::Drain),
-                ]
-                .concat()
-            }
-            Command::UpdateGroup { group, spec, .. } => {
-                // Nodes that lack a label are not elected again.
-                let evicts = (self.group(group)).is_some_and(|it| it.spec.require != spec.require);
-                let cuts = self.may_cut_tenure(&envelope.command);
-                [
-                    only_if(cuts, Action::ForcedTransfer),
-                    only_if(evicts, Action::Drain),
-                ]
-                .concat()
-            }
+            Command::Shards(ShardCommand::Resize(_)) => vec![Action::ForcedTransfer, Action::Drain],
             Command::AskForMembers { action, .. } => {
                 only_if(*action == Action::RemoveMember, Action::Reshape)
             }
@@ -217,7 +174,24 @@ impl State {
             }
             // A report in another's name can skip a step, or finish the move of a shard.
             _ if self.reports_for_another(envelope) => vec![Action::Operate],
-            command => only_if(self.may_cut_tenure(command), Action::ForcedTransfer),
+            command => [
+                only_if(self.may_cut_tenure(command), Action::ForcedTransfer),
+                only_if(self.may_evict(command), Action::Drain),
+            ]
+            .concat(),
+        }
+    }
+
+    /// Whether new settings may take tenures or replicas from nodes for good.
+    fn may_evict(&self, command: &Command) -> bool {
+        match command {
+            Command::UpdateGroup { group, spec, .. } => {
+                (self.group(group)).is_some_and(|it| it.spec.require != spec.require)
+            }
+            Command::SteerShards {
+                order: ShardOrder::Change { set, spec },
+            } => (self.shard_spec(set)).is_some_and(|old| changes_placement(old, spec)),
+            _ => false,
         }
     }
 
@@ -236,18 +210,12 @@ impl State {
 
     /// Whether a command ends a tenure without a handover, or prepares that.
     fn may_cut_tenure(&self, command: &Command) -> bool {
-        // A replica set polls under any policy.
-        let polls = |name: &GroupName, spec: &GroupSpec| {
-            spec.policy != ElectionPolicy::Priority || self.membership(name).is_some()
-        };
-        let weakens = |name: &GroupName, new: &GroupSpec| {
-            self.group(name)
-                .is_some_and(|it| protects_less(&it.spec, new, polls(name, &it.spec)))
-        };
         match command {
             Command::CreateGroups { groups } => groups.iter().any(|(_, spec)| is_abrupt(spec)),
             Command::CreateShards { spec, .. } => is_abrupt(&spec.group),
-            Command::UpdateGroup { group, spec, .. } => weakens(group, spec),
+            Command::UpdateGroup { group, spec, .. } => {
+                (self.group(group)).is_some_and(|it| changes_safety(&it.spec, spec))
+            }
             // Even a vacant group could be created anew with any spec, or elect a stale node then.
             Command::DeleteGroup { .. }
             | Command::SteerShards {
@@ -255,12 +223,13 @@ impl State {
             } => true,
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
-            } => (self.shard_updates(set, &spec.group).iter())
-                .any(|(shard, new)| weakens(shard, new)),
-            // A poll no longer waits for that node, which may have the newest data.
-            Command::RevokeSession { session } => self
-                .groups_contended(*session)
-                .any(|it| it.holder() == Some(*session) || polls(&it.key.name, &it.spec)),
+            } => self.shard_spec(set).is_some_and(|old| {
+                changes_placement(old, spec) || changes_safety(&old.group, &spec.group)
+            }),
+            // The node may lead, or have the newest data, which a poll then no longer waits for.
+            Command::RevokeSession { session } => {
+                (self.session(*session)).is_some_and(|it| it.node.is_some())
+            }
             _ => false,
         }
     }

@@ -11,6 +11,7 @@ use super::{ANONYMOUS, AccessChange};
 use crate::command::Command;
 use crate::context::Context;
 use crate::kv::AuthChange;
+use crate::sessions::Session;
 use crate::state::State;
 
 impl State {
@@ -22,6 +23,22 @@ impl State {
     /// Whether a user's nodes may lead and host the groups with this prefix.
     pub(crate) fn may_serve(&self, user: &Principal, on: &str) -> bool {
         self.is_unrestricted(user) || self.allow(user, Action::Contend, Some(on)).is_ok()
+    }
+
+    /// Whether nobody knows yet if a session from before access control has the role for a group.
+    fn awaits_owner(&self, session: &Session, group: Option<&str>) -> bool {
+        self.is_ownerless(session.key)
+            && self
+                .allow(&session.principal, Action::Contend, group)
+                .is_err()
+    }
+
+    /// Whether a session's role lets it win a group. An ownerless one is still polled, since it may
+    /// have the newest data.
+    pub(crate) fn may_win(&self, session: &Session, group: &GroupName) -> bool {
+        !self.access.is_on
+            || self.may_serve(&session.principal, group.as_str())
+                && !self.awaits_owner(session, Some(group.as_str()))
     }
 
     /// Whether a session lives, is not revoked, and has the role to take part in a group.
@@ -122,9 +139,8 @@ impl State {
             .and_then(|it| it.session)
             .into_iter()
             .chain([agent]);
-        let is_unknown = sessions.filter_map(|it| self.session(it)).any(|it| {
-            self.is_ownerless(it.key) && self.allow(&it.principal, Action::Contend, group).is_err()
-        });
+        let is_unknown =
+            (sessions.filter_map(|it| self.session(it))).any(|it| self.awaits_owner(it, group));
         !is_unknown && self.may_run(agent, node, step)
     }
 
@@ -154,6 +170,9 @@ impl State {
         let nodes = before.nodes().filter_map(|it| it.session);
         let agents = before.agents().map(|(_, it)| it.session);
         for session in nodes.chain(agents).filter_map(|it| before.session(it)) {
+            if before.is_ownerless(session.key) && !self.access.is_on {
+                self.follow_contender_role(cx, session.key.id, |_| false);
+            }
             if differs(self, &session.principal) {
                 self.follow_contender_role(cx, session.key.id, |it| {
                     before.may_serve(&session.principal, it.as_str())

@@ -213,6 +213,7 @@ impl State {
             .filter(|it| matches!(it, Name::Agent(_)) || self.owner_of(it).is_some())
             .try_for_each(|it| self.check_owner(it, user))?;
         self.set_session_user(key.id, user);
+        self.follow_contender_role(cx, key.id, |_| false);
         for name in names.into_iter().flatten() {
             self.claim_name(name, user);
             self.touch_operations(cx);

@@ -24,6 +24,24 @@ fn size_bytes(field: &Field) -> usize {
     32 + field.name.len() + field.old.as_ref().map_or(0, String::len) + field.new.len()
 }
 
+/// The fields that fit, and how many values are left out. A long field keeps its name, or the
+/// following ones would seem to belong to an earlier heading.
+fn within_limit(all: Vec<Field>) -> (Vec<Field>, usize) {
+    let (mut shown, mut omitted, mut left) = (Vec::new(), all.len(), DETAIL_BYTES_MAX);
+    for mut field in all {
+        match size_bytes(&field) <= left {
+            true => omitted -= 1,
+            false => (field.old, field.new) = (None, "(not shown)".to_owned()),
+        }
+        let Some(rest) = left.checked_sub(size_bytes(&field)) else {
+            break;
+        };
+        left = rest;
+        shown.push(field);
+    }
+    (shown, omitted)
+}
+
 /// Refuses a plan whose approvers would not see each of its commands.
 pub(crate) fn check_commands_are_shown(command: &Command) -> Result<(), Rejection> {
     let [commands, _] = of_operation(command).unwrap_or_default();
@@ -83,12 +101,16 @@ fn of_range(range: &KeyRange) -> Vec<Field> {
         .into()
 }
 
-/// What happens to an overdue handover says little without its deadline.
+/// Readiness, and what happens to an overdue handover, say little without their deadlines.
 fn of_spec_change(old: &GroupSpec, new: &GroupSpec) -> Vec<Field> {
     let mut fields = Field::changed(old, new);
     let deadline_ms = &new.handover_deadline_ms;
     if old.handover_overdue != new.handover_overdue && old.handover_deadline_ms == *deadline_ms {
         fields.push(Field::new("handover_deadline_ms", deadline_ms));
+    }
+    let deadline_ms = &new.prepare_deadline_ms;
+    if new.readiness && !old.readiness && old.prepare_deadline_ms == *deadline_ms {
+        fields.push(Field::new("prepare_deadline_ms", deadline_ms));
     }
     fields
 }
@@ -113,18 +135,11 @@ impl State {
 
     /// What a command would do to this state. Below feature level 3, only the summary is stored.
     pub(crate) fn describe(&self, command: &Command) -> Message {
-        let mut fields = self.fields_of(command);
-        let (count, mut left) = (fields.len(), DETAIL_BYTES_MAX);
-        fields.retain(|it| {
-            left.checked_sub(size_bytes(it))
-                .inspect(|rest| left = *rest)
-                .is_some()
-        });
-        match count {
-            0 => command.describe(),
-            _ => Message::Detailed {
+        match within_limit(self.fields_of(command)) {
+            (fields, 0) if fields.is_empty() => command.describe(),
+            (fields, omitted) => Message::Detailed {
                 summary: Box::new(command.describe()),
-                omitted: count - fields.len(),
+                omitted,
                 fields,
             },
         }
@@ -187,6 +202,10 @@ impl State {
                 vec![Field::replacing("kept_ms", &self.record_kept_ms(), kept_ms)]
             }
             Command::Auth {
+                change: AuthChange::AddUser { password, .. },
+                ..
+            } => vec![Field::new("has_password", &password.is_some())],
+            Command::Auth {
                 change: AuthChange::GrantPermission { permission, .. },
                 ..
             } => [
@@ -221,4 +240,19 @@ impl State {
 fn of_acks_change(old: &ShardSpec, new: &ShardSpec) -> Vec<Field> {
     let (old, new) = (old.acks(), new.acks());
     Vec::from_iter((old != new).then(|| Field::replacing("W", &old, &new)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_heading_that_is_too_long_still_separates_its_values_from_the_earlier_ones() {
+        let long = "x".repeat(DETAIL_BYTES_MAX);
+        let all = [("groups", "a"), ("groups", &long), ("weight", "2")];
+        let (shown, omitted) = within_limit(all.map(|(name, it)| Field::new(name, &it)).into());
+        let names = Vec::from_iter(shown.iter().map(|it| it.name.as_str()));
+        assert_eq!((names, omitted), (vec!["groups", "groups", "weight"], 1));
+        assert_eq!(shown[1].new, "(not shown)");
+    }
 }

@@ -68,7 +68,7 @@ pub enum Exclusion {
     NotAMember,
     /// A step of an operation needs its node to follow in this group.
     InStep,
-    /// Its user has lost the role for this group.
+    /// Its user lacks the role for this group, or it has no user yet.
     LacksRole,
 }
 
@@ -159,7 +159,7 @@ impl State {
         if found.revoked {
             return Err(Exclusion::SessionRevoked);
         }
-        if !self.may_serve(&found.principal, group.key.name.as_str()) {
+        if !self.may_win(found, &group.key.name) {
             return Err(Exclusion::LacksRole);
         }
         if contender.withdrawing {
@@ -276,7 +276,7 @@ impl State {
     pub(super) fn bid_for_its_data(&self, group: &Group, session: SessionId) -> Option<Bid> {
         let found = self
             .session(session)
-            .filter(|it| self.may_serve(&it.principal, group.key.name.as_str()))?;
+            .filter(|it| self.may_win(it, &group.key.name))?;
         let node = self.node(found.node.as_ref()?)?;
         let cooldown = group.cooldown(&node.spec.name);
         let is_failing = cooldown.is_some_and(|it| it.strict && it.until > self.cluster_time);

@@ -185,11 +185,7 @@ impl State {
 
     /// The specs that a set's shards get with a new one for the set. From level 3 on, a shard keeps
     /// its own value of each field that the change leaves alone: nobody asked to replace that.
-    pub(crate) fn shard_updates(
-        &self,
-        set: &GroupName,
-        new: &GroupSpec,
-    ) -> Vec<(GroupName, GroupSpec)> {
+    fn shard_updates(&self, set: &GroupName, new: &GroupSpec) -> Vec<(GroupName, GroupSpec)> {
         let old = self.shard_spec(set).map(|it| &it.group);
         let Some(old) = old.filter(|old| *old != new) else {
             return Vec::new();

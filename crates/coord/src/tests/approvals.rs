@@ -428,22 +428,31 @@ fn another_policy_for_a_freshest_group_needs_the_approvals_of_accepting_a_loss()
 }
 
 #[test]
-fn a_spec_that_can_keep_successors_out_needs_the_approvals_of_a_forced_transfer() {
+fn every_setting_but_a_preference_needs_the_approvals_of_a_forced_transfer() {
     let mut world = governed();
     world.raise(3);
     let rule = require(Action::ForcedTransfer, 1);
     world.change("ada", rule).unwrap();
-    let changes: [fn(&mut GroupSpec); 2] = [|it| it.readiness = true, |it| it.cooldown_max_ms += 1];
-    for change in changes {
-        let mut spec = plain();
+    let mut update = |change: fn(&mut GroupSpec)| {
+        let mut spec = world.group("jobs/1").spec.as_ref().clone();
         change(&mut spec);
         let update = Command::UpdateGroup {
             group: group("jobs/1"),
             spec,
             expected: None,
         };
-        waits(&world.by("otto", update));
-    }
+        world.by("otto", update)
+    };
+    waits(&update(|it| it.readiness ^= true));
+    waits(&update(|it| it.prepare_deadline_ms += 1));
+    waits(&update(|it| it.handover_deadline_ms += 1));
+    waits(&update(|it| it.cooldown_max_ms += 1));
+    waits(&update(|it| it.depose_window_ms += 1));
+    waits(&update(|it| it.require = [("a".into(), "b".into())].into()));
+    update(|it| it.prefer.push(("a".into(), "b".into()))).unwrap();
+    update(|it| it.weight += 1).unwrap();
+    update(|it| it.spread ^= true).unwrap();
+    update(|it| it.minimum_tenure_ms += 1).unwrap();
 }
 
 #[test]

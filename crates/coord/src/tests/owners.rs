@@ -116,6 +116,33 @@ fn a_user_adopts_a_session_whose_certificate_names_no_user() {
 }
 
 #[test]
+fn an_ownerless_session_keeps_its_tenures_and_wins_none_until_its_role_is_known() {
+    use crate::AccessChange::Disable;
+    for is_adopted in [true, false] {
+        let mut w = two_teams();
+        raise(&mut w);
+        w.change("ada", Disable).unwrap();
+        let [first, second] = ["n1", "n2"].map(|name| {
+            let session = w.open(name);
+            w.contend(session, "orders/1");
+            session
+        });
+        w.change("ada", enable()).unwrap();
+        assert_eq!(w.group("orders/1").holder(), Some(first.id));
+        w.by("ada", Command::CloseSession { session: first })
+            .unwrap();
+        let adopt = Command::Names(NameCommand::Adopt { session: second });
+        assert!(is_denied(&w.by("other", adopt.clone())));
+        assert_eq!(w.group("orders/1").holder(), None);
+        match is_adopted {
+            true => w.by("db", adopt).unwrap(),
+            false => w.change("ada", Disable).unwrap(),
+        };
+        assert_eq!(w.group("orders/1").holder(), Some(second.id));
+    }
+}
+
+#[test]
 fn an_agent_that_has_left_the_team_cannot_keep_its_node_from_leading() {
     let mut w = two_teams();
     raise(&mut w);

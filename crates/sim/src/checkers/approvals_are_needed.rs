@@ -78,9 +78,12 @@ fn evictions(command: &Command, before: &State) -> &'static [Action] {
             .find(|it| it.0 == set)
             .map(|it| &it.1.spec)
         {
-            Some(old) if old.replicas > spec.replicas => &[Action::Drain, Action::ForcedTransfer],
-            Some(old) if old.spread != spec.spread || old.away_max_ms > spec.away_max_ms => {
-                &[Action::Drain]
+            Some(old)
+                if (old.replicas, &old.spread, old.away_max_ms)
+                    != (spec.replicas, &spec.spread, spec.away_max_ms)
+                    || old.group.require != spec.group.require =>
+            {
+                &[Action::Drain, Action::ForcedTransfer]
             }
             _ => &[],
         },
