@@ -24,6 +24,9 @@ pub(crate) enum Retry {
 /// Shortest pause before a failed handover is tried again, in milliseconds.
 const RETRY_MS_MIN: u64 = 1_000;
 
+/// Longest pause after a voluntary handover that ended with the same leader, in milliseconds.
+const BACKOFF_MS_MAX: u64 = 600_000;
+
 fn retry_pause_ms(spec: &GroupSpec) -> u64 {
     spec.handover_deadline_ms.max(RETRY_MS_MIN)
 }
@@ -323,6 +326,22 @@ impl State {
                     .not_before = until;
             });
         }
+    }
+
+    /// Delays voluntary handovers if one has ended with its own holder, since the successor lacked
+    /// data. Each attempt costs a tenure, so the next waits twice as long as the last one lasted.
+    pub(super) fn back_off_if_returned(&mut self, id: GroupId, winner: &NodeName) {
+        let group = self.by_id(id);
+        // The planner hands a replica set only to members that are in sync.
+        if group.holder_last.as_ref() != Some(winner) || self.has_replica_set(id) {
+            return;
+        }
+        let lengths = group.history.iter();
+        let mut lengths = lengths.filter_map(|it| Some(it.ended_at.ms_since(it.activated_at?)));
+        let doubled = lengths.next_back().unwrap_or(0).saturating_mul(2);
+        let pause = doubled.max(retry_pause_ms(&group.spec));
+        let until = self.cluster_time.plus_ms(pause.min(BACKOFF_MS_MAX));
+        self.edit(id, |group| group.calm_until = group.calm_until.max(until));
     }
 
     /// Whether only a poll can tell that the successor lacks nothing. Its `Ready` may be older than

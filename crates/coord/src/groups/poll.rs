@@ -186,8 +186,11 @@ impl State {
         }
         if self.poll_memory(id).is_some() {
             let memory = self.poll_memory_mut(id);
-            memory.heir = None;
+            let heir = memory.heir.take();
             let mut answers = std::mem::take(&mut memory.answers).into_iter();
+            if heir.is_some() {
+                self.back_off_if_returned(id, &bid.node);
+            }
             if let Some((_, answer)) = answers.find(|(by, _)| *by == bid.session) {
                 self.on_poll_won(cx, id, &bid.node, answer, is_loss);
             }

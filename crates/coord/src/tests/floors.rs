@@ -170,6 +170,27 @@ fn successor_that_was_ready_too_early_does_not_win_a_release_without_a_position(
 }
 
 #[test]
+fn stale_contender_of_higher_priority_costs_the_leader_ever_fewer_tenures() {
+    let (mut w, [a, b, c]) = led(None);
+    w.contend_at(b, "g", 9);
+    let mut tries_s = Vec::new();
+    for second in 0..3_600 {
+        w.advance(1_000);
+        if w.group("g").phase == Phase::Draining {
+            tries_s.push(second);
+            w.release(a, "g", None);
+            for (session, position) in [(b, 5), (c, 5), (a, 200)] {
+                answer(&mut w, session, position);
+            }
+            w.check("g", Phase::Active, Some(a));
+        }
+    }
+    let pauses_s = Vec::from_iter(tries_s.windows(2).map(|it| it[1] - it[0]));
+    assert!(pauses_s.is_sorted() && pauses_s.len() < 16, "{pauses_s:?}");
+    assert_eq!(pauses_s.last(), Some(&600));
+}
+
+#[test]
 fn only_an_operator_who_saw_this_outage_accepts_its_loss() {
     let (mut w, [a, b, c]) = led(Some(2));
     let before = w.revision();
