@@ -138,6 +138,12 @@ impl Default for GroupSpec {
 }
 
 impl GroupSpec {
+    /// The entries of `prefer` that begin with `quorate/`. They hold the settings of a managed
+    /// database, such as a pause, and match no node.
+    pub fn reserved_labels(&self) -> impl Iterator<Item = &(String, String)> {
+        self.prefer.iter().filter(|it| it.0.starts_with("quorate/"))
+    }
+
     /// Its approximate encoded size in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> usize {

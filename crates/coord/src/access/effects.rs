@@ -21,27 +21,24 @@ fn is_abrupt(spec: &GroupSpec) -> bool {
     spec.handover_overdue == OverduePolicy::Revoke && spec.handover_deadline_ms < HANDOVER_MS_MIN
 }
 
-/// Whether two specs differ in more than which eligible node leads. The harmless settings are
-/// listed, because almost any other can cut a tenure or keep a successor out, in some combination.
-fn changes_safety(old: &GroupSpec, new: &GroupSpec) -> bool {
-    let harmless_undone = GroupSpec {
-        prefer: old.prefer.clone(),
-        weight: old.weight,
-        spread: old.spread,
-        minimum_tenure_ms: old.minimum_tenure_ms,
-        ..new.clone()
-    };
-    harmless_undone != *old
+/// A spec without the settings that only choose among eligible nodes. The harmless ones are listed,
+/// because almost any other can cut a tenure or keep a successor out, in some combination.
+fn guarded_part(spec: &GroupSpec) -> GroupSpec {
+    GroupSpec {
+        prefer: spec.reserved_labels().cloned().collect(),
+        weight: 0,
+        spread: false,
+        minimum_tenure_ms: 0,
+        ..spec.clone()
+    }
 }
 
-/// Whether two specs differ in where a set's replicas are, or how many.
-fn changes_placement(old: &ShardSpec, new: &ShardSpec) -> bool {
-    let harmless_undone = ShardSpec {
-        loads_max: old.loads_max,
-        group: old.group.clone(),
-        ..new.clone()
-    };
-    harmless_undone != *old || old.group.require != new.group.require
+fn guarded_part_of_set(spec: &ShardSpec) -> ShardSpec {
+    ShardSpec {
+        loads_max: 0,
+        group: guarded_part(&spec.group),
+        ..spec.clone()
+    }
 }
 
 fn drains(plan: &OperationPlan) -> bool {
@@ -161,7 +158,9 @@ impl State {
             Command::SteerShards {
                 order: ShardOrder::Drain { .. } | ShardOrder::Move { .. },
             } => vec![Action::Drain],
-            Command::Shards(ShardCommand::Resize(_)) => vec![Action::ForcedTransfer, Action::Drain],
+            command if self.changes_guarded_settings(command) => {
+                vec![Action::ForcedTransfer, Action::Drain]
+            }
             Command::AskForMembers { action, .. } => {
                 only_if(*action == Action::RemoveMember, Action::Reshape)
             }
@@ -174,23 +173,20 @@ impl State {
             }
             // A report in another's name can skip a step, or finish the move of a shard.
             _ if self.reports_for_another(envelope) => vec![Action::Operate],
-            command => [
-                only_if(self.may_cut_tenure(command), Action::ForcedTransfer),
-                only_if(self.may_evict(command), Action::Drain),
-            ]
-            .concat(),
+            command => only_if(self.may_cut_tenure(command), Action::ForcedTransfer),
         }
     }
 
-    /// Whether new settings may take tenures or replicas from nodes for good.
-    fn may_evict(&self, command: &Command) -> bool {
+    fn changes_guarded_settings(&self, command: &Command) -> bool {
         match command {
             Command::UpdateGroup { group, spec, .. } => {
-                (self.group(group)).is_some_and(|it| it.spec.require != spec.require)
+                (self.group(group)).is_some_and(|it| guarded_part(&it.spec) != guarded_part(spec))
             }
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
-            } => (self.shard_spec(set)).is_some_and(|old| changes_placement(old, spec)),
+            } => (self.shard_spec(set))
+                .is_some_and(|old| guarded_part_of_set(old) != guarded_part_of_set(spec)),
+            Command::Shards(ShardCommand::Resize(_)) => true,
             _ => false,
         }
     }
@@ -213,19 +209,11 @@ impl State {
         match command {
             Command::CreateGroups { groups } => groups.iter().any(|(_, spec)| is_abrupt(spec)),
             Command::CreateShards { spec, .. } => is_abrupt(&spec.group),
-            Command::UpdateGroup { group, spec, .. } => {
-                (self.group(group)).is_some_and(|it| changes_safety(&it.spec, spec))
-            }
             // Even a vacant group could be created anew with any spec, or elect a stale node then.
             Command::DeleteGroup { .. }
             | Command::SteerShards {
                 order: ShardOrder::Delete { .. },
             } => true,
-            Command::SteerShards {
-                order: ShardOrder::Change { set, spec },
-            } => self.shard_spec(set).is_some_and(|old| {
-                changes_placement(old, spec) || changes_safety(&old.group, &spec.group)
-            }),
             // The node may lead, or have the newest data, which a poll then no longer waits for.
             Command::RevokeSession { session } => {
                 (self.session(*session)).is_some_and(|it| it.node.is_some())

@@ -449,6 +449,9 @@ fn every_setting_but_a_preference_needs_the_approvals_of_a_forced_transfer() {
     waits(&update(|it| it.cooldown_max_ms += 1));
     waits(&update(|it| it.depose_window_ms += 1));
     waits(&update(|it| it.require = [("a".into(), "b".into())].into()));
+    waits(&update(|it| {
+        it.prefer.push(("quorate/paused".into(), "true".into()));
+    }));
     update(|it| it.prefer.push(("a".into(), "b".into()))).unwrap();
     update(|it| it.weight += 1).unwrap();
     update(|it| it.spread ^= true).unwrap();

@@ -11,8 +11,8 @@ use quorate_coord::{
 };
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    AccessRole, Action, ApprovalRule, ChangeNumber, ClusterTime, NodeAdmission, ShardOrder,
-    TransferMode,
+    AccessRole, Action, ApprovalRule, ChangeNumber, ClusterTime, GroupSpec, NodeAdmission,
+    ShardOrder, TransferMode,
 };
 
 use super::roles_are_obeyed::Roles;
@@ -60,34 +60,45 @@ fn governed(command: &Command) -> Option<(Action, &str)> {
     })
 }
 
-/// The actions that an order counts as, because it takes replicas or tenures from nodes.
+/// The settings that can cut a tenure, or keep a node from leading.
+fn guarded(it: &GroupSpec) -> impl PartialEq {
+    let handovers = (it.handover_deadline_ms, it.handover_overdue);
+    let deposing = (it.depose_quorum, it.depose_window_ms);
+    let cooldowns = (it.cooldown_ms, it.cooldown_max_ms);
+    let elections = (&it.require, it.policy, it.readiness, it.prepare_deadline_ms);
+    (handovers, deposing, cooldowns, elections)
+}
+
+/// The actions that an order counts as, because it can take replicas or tenures from nodes.
 fn evictions(command: &Command, before: &State) -> &'static [Action] {
-    let order = match command {
-        Command::SteerShards { order } => order,
-        Command::UpdateGroup { group, spec, .. }
-            if (before.group(group)).is_some_and(|it| it.spec.require != spec.require) =>
-        {
-            return &[Action::Drain];
+    let is_changed = match command {
+        Command::UpdateGroup { group, spec, .. } => {
+            (before.group(group)).is_some_and(|it| guarded(&it.spec) != guarded(spec))
         }
-        _ => return &[],
-    };
-    match order {
-        ShardOrder::Drain { .. } | ShardOrder::Move { .. } => &[Action::Drain],
-        ShardOrder::Change { set, spec } => match before
-            .shard_sets()
-            .find(|it| it.0 == set)
-            .map(|it| &it.1.spec)
-        {
-            Some(old)
-                if (old.replicas, &old.spread, old.away_max_ms)
-                    != (spec.replicas, &spec.spread, spec.away_max_ms)
-                    || old.group.require != spec.group.require =>
-            {
-                &[Action::Drain, Action::ForcedTransfer]
-            }
-            _ => &[],
+        Command::SteerShards { order } => match order {
+            ShardOrder::Drain { .. } | ShardOrder::Move { .. } => return &[Action::Drain],
+            ShardOrder::Change { set, spec } => before.shard_sets().any(|(name, it)| {
+                let old = &it.spec;
+                name == set
+                    && (
+                        old.replicas,
+                        &old.spread,
+                        old.away_max_ms,
+                        guarded(&old.group),
+                    ) != (
+                        spec.replicas,
+                        &spec.spread,
+                        spec.away_max_ms,
+                        guarded(&spec.group),
+                    )
+            }),
+            _ => false,
         },
-        _ => &[],
+        _ => false,
+    };
+    match is_changed {
+        true => &[Action::Drain, Action::ForcedTransfer],
+        false => &[],
     }
 }
 

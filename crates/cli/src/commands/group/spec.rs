@@ -108,12 +108,18 @@ impl SpecArgs {
             }
             (None, None, policy) => policy,
         };
+        let prefer = self.prefer.as_deref().map(|given| {
+            let given = List::all(given);
+            let is_kept = |old: &&(String, String)| given.iter().all(|new| new.0 != old.0);
+            let kept = base.reserved_labels().filter(is_kept);
+            given.iter().chain(kept).cloned().collect()
+        });
         Ok(GroupSpec {
             require: self
                 .require
                 .as_deref()
                 .map_or(base.require, |given| List::all(given).into_iter().collect()),
-            prefer: self.prefer.as_deref().map_or(base.prefer, List::all),
+            prefer: prefer.unwrap_or(base.prefer),
             policy,
             readiness: self.readiness.unwrap_or(base.readiness),
             prepare_deadline_ms: self.prepare_deadline.unwrap_or(base.prepare_deadline_ms),
@@ -131,5 +137,28 @@ impl SpecArgs {
             depose_quorum: self.depose_quorum.unwrap_or(base.depose_quorum),
             depose_window_ms: self.depose_window.unwrap_or(base.depose_window_ms),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn new_preferences_do_not_end_the_pause_of_a_database() {
+        let command = SpecArgs::augment_args(clap::Command::new("update"));
+        let matches = command.get_matches_from(["update", "--prefer", "zone=b"]);
+        let labels = |zone: &str| {
+            let all = [("zone", zone), ("quorate/paused", "true")];
+            Vec::from(all.map(|(key, value)| (key.to_owned(), value.to_owned())))
+        };
+        let base = GroupSpec {
+            prefer: labels("a"),
+            ..GroupSpec::default()
+        };
+        let args = SpecArgs::from_arg_matches(&matches).unwrap();
+        assert_eq!(args.over(base).unwrap().prefer, labels("b"));
     }
 }

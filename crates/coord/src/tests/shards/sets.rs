@@ -1021,8 +1021,15 @@ fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
         spec,
         expected: None,
     };
-    world.by("ada", pause).unwrap();
+    let Err(Rejection::NeedsApproval { change: paused, .. }) = world.by("ada", pause) else {
+        panic!("a pause turns failover off")
+    };
     let decision = Decision::Approve;
+    let approve = Command::Decide {
+        change: paused,
+        decision: decision.clone(),
+    };
+    world.by("abe", approve).unwrap();
     assert_eq!(
         world.by("abe", Command::Decide { change, decision }),
         Err(Rejection::UnknownChange { change })
