@@ -28,6 +28,7 @@ use crate::command::validate;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
 use crate::event::Event;
+use crate::groups::keys::GROUP_KEYS_PREFIX;
 use crate::kv::KvChange;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
@@ -419,7 +420,11 @@ impl State {
                 found.moves.append(&mut unordered.moves);
             }
         }
-        // The keys of groups follow elections, which the command's user has not ordered.
+        if self.has_planners() {
+            // The keys of groups follow elections, which the command's user may not have ordered.
+            let is_of_group = |it: &mut Change| matches!(it, Change::Key { key, .. } if key.starts_with(GROUP_KEYS_PREFIX.as_bytes()));
+            unordered.keys = found.keys.extract_if(.., is_of_group).collect();
+        }
         let is_own_key = !self.has_planners()
             || matches!(
                 envelope.command,
@@ -431,6 +436,7 @@ impl State {
             // Nobody ordered the others: a session expired, say.
             _ => {
                 found.moves.append(&mut unordered.moves);
+                found.keys.append(&mut unordered.keys);
                 servers()
             }
         };
@@ -505,15 +511,23 @@ impl State {
             mut keys,
         } = found;
         while !changes.is_empty() || !moves.is_empty() || !keys.is_empty() {
-            changes.extend(take_some(&mut keys, |change| match change {
+            // One order can skip thousands of steps.
+            let mut item = match self.has_planners() {
+                true => take_some(&mut changes, |change| match change {
+                    Change::Step { what, .. } => what.as_stored().len(),
+                    _ => 0,
+                }),
+                false => std::mem::take(&mut changes),
+            };
+            item.extend(take_some(&mut keys, |change| match change {
                 Change::Key { key, .. } => key.len(),
                 _ => 0,
             }));
             let some = take_some(&mut moves, |found| found.group.as_str().len());
             if !some.is_empty() {
-                changes.push(Change::Tenures(Moves::pack(some, self.revision)));
+                item.push(Change::Tenures(Moves::pack(some, self.revision)));
             }
-            self.add_item(by.clone(), trace, std::mem::take(&mut changes), events);
+            self.add_item(by.clone(), trace, item, events);
         }
     }
 

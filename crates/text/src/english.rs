@@ -186,6 +186,8 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
             let end = match end {
                 StepEnd::Done => "is done".into(),
                 StepEnd::Undone => "was undone".into(),
+                StepEnd::Reported => "ran its command, and waits for its node to be back".into(),
+                StepEnd::Skipped => "was skipped, and may have taken effect".into(),
                 StepEnd::Failed(output) if output.is_empty() => "failed".into(),
                 StepEnd::Failed(output) => format!("failed: {output}"),
             };

@@ -139,6 +139,7 @@ pub(crate) fn sentence(message: &M) -> String {
                 StepEnd::Done => "is done".into(),
                 StepEnd::Undone => "was undone".into(),
                 StepEnd::Failed(output) => format!("failed: {output}"),
+                StepEnd::Reported | StepEnd::Skipped => return message.render(),
             };
             format!("step {step} of operation {operation} ({title}){on} {end}")
         }

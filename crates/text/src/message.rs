@@ -462,6 +462,10 @@ pub enum StepEnd {
     Done,
     Undone,
     Failed(String),
+    /// Its command succeeded. The step ends once its node is back.
+    Reported,
+    /// An operator left it out after it was ordered.
+    Skipped,
 }
 
 /// An input that has limits.

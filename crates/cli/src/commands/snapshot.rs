@@ -235,6 +235,7 @@ impl Drop for Aside {
 /// Writes the state to the file as it arrives, because it may be larger than this machine's memory.
 async fn save(context: &Context, file: &Path) -> anyhow::Result<u8> {
     let shown = file.display();
+    super::audit::check_no_evidence(file)?;
     let mut stream = context.client()?.kv().snapshot().await?;
     let mut aside =
         Aside::create(file).map_err(|error| Failure::usage(format!("write `{shown}`: {error}")))?;

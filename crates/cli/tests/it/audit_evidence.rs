@@ -199,6 +199,9 @@ fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
     restored
         .run(&["audit", "prove", "0", &new])
         .fails(4, "has an export");
+    restored
+        .run(&["snapshot", "save", &new])
+        .fails(4, "may be the only copy");
     fs::write(&new, "{\"keys\": []}").unwrap();
     for verb in [&["export"][..], &["prove", "0"]] {
         restored

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use quorate_text::Message;
+use quorate_text::{Message, StepEnd};
 use quorate_types::{
     ClusterTime, FencingToken, OperationNumber, SessionId, StepPlace, TransferMode,
 };
@@ -401,8 +401,17 @@ impl State {
         self.note_order_withdrawn(number, at);
         let mut step = self.step_mut(number, at);
         let was_taken = step.record.is_unsettled;
+        let is_news = step.attempt > 0 && step.phase != phase;
         (step.phase, step.record.is_unsettled) = (phase, false);
         drop(step);
+        if is_news {
+            let end = match phase {
+                StepPhase::Done => StepEnd::Done,
+                StepPhase::Undone => StepEnd::Undone,
+                _ => StepEnd::Skipped,
+            };
+            self.note_step(cx, number, at, end);
+        }
         if was_taken {
             self.reconsider_handovers();
         }

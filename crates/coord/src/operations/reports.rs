@@ -124,7 +124,7 @@ impl State {
         self.note_clocks(envelope);
         let (number, at) = (order.0, order.1 as usize);
         let operation = &self.operations.operations[&number];
-        let (tries, title) = (operation.plan.limits.tries, operation.plan.title.clone());
+        let tries = operation.plan.limits.tries;
         let is_small = operation.steps.len() <= STEPS_WITH_OUTPUT_MAX;
         let (undoes, has_planners) = (operation.undoes, self.has_planners());
         let (now, wall) = (self.cluster_time, self.estimated_wall());
@@ -146,10 +146,10 @@ impl State {
                 } else {
                     StepPhase::Returning
                 };
-                if undoes {
-                    StepEnd::Undone
-                } else {
-                    StepEnd::Done
+                match (has_planners, undoes) {
+                    (true, _) => StepEnd::Reported,
+                    (false, true) => StepEnd::Undone,
+                    (false, false) => StepEnd::Done,
                 }
             }
             StepOutcome::Failed(why) | StepOutcome::NeedsOperator(why) => {
@@ -185,26 +185,39 @@ impl State {
             record.revocations = 0;
             record.is_in_doubt = matches!(report.outcome, StepOutcome::NeedsOperator(_));
         }
-        let (node, phase) = (step.node.clone(), step.phase);
+        let phase = step.phase;
         drop(step);
+        self.note_step(cx, number, at, end);
         if phase == StepPhase::Undone {
             self.give_back(cx, number, at);
         }
         self.skip_if_cancelled(cx, number, at);
-        cx.notes.steps.push(Change::Step {
-            operation: number,
-            node: node.clone(),
-            what: Message::StepEnded {
-                operation: number,
-                title,
-                step: order.1,
-                node,
-                end,
-            }
-            .into(),
-        });
         self.note_advance(cx, number);
         Self::done()
+    }
+
+    /// Tells the audit log how an attempt or a step has ended.
+    pub(super) fn note_step(
+        &self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+        at: usize,
+        end: StepEnd,
+    ) {
+        let operation = &self.operations.operations[&number];
+        let node = operation.steps[at].node.clone();
+        let what = Message::StepEnded {
+            operation: number,
+            title: operation.plan.title.clone(),
+            step: u32::try_from(at).expect("at most STEPS_MAX"),
+            node: node.clone(),
+            end,
+        };
+        cx.notes.steps.push(Change::Step {
+            operation: number,
+            node,
+            what: what.into(),
+        });
     }
 
     /// Takes orders back from agents whose session ended, or whose node's role in the step's group
@@ -249,6 +262,9 @@ impl State {
                 StepPhase::Waiting
             };
             drop(step);
+            if has_failed {
+                self.note_step(cx, number, at, StepEnd::Failed(String::new()));
+            }
             self.skip_if_cancelled(cx, number, at);
             self.note_advance(cx, number);
         }

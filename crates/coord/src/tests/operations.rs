@@ -247,6 +247,44 @@ fn nodes_are_restarted_one_after_the_other_and_lead_nothing_meanwhile() {
 }
 
 #[test]
+fn the_audit_log_calls_a_step_done_only_once_its_node_is_back() {
+    use quorate_record::{Change, Item};
+    let mut store = Store::new();
+    let change = crate::AccessChange::Record { is_on: true };
+    store.world.apply(Command::Access { change }).unwrap();
+    let number = store.start(plan(vec![vec![restart("n1"), restart("n2")]]));
+    store.world.plans = false;
+    // The ends that the last command, and the plans after it, have recorded.
+    let ends = |world: &mut World| {
+        let mut events = world.events.clone();
+        while let Some(command) = world.plan().commands.into_iter().next() {
+            world.apply(command).unwrap();
+            events.extend(world.events.clone());
+        }
+        let changes = events.iter().flat_map(|event| match event {
+            crate::Event::Recorded { item, .. } => Item::decode(item).unwrap().changes,
+            _ => Vec::new(),
+        });
+        let ends = changes.filter_map(|change| match change {
+            Change::Step { what, .. } => Some(what.as_stored().rsplit('"').nth(1)?.to_owned()),
+            _ => None,
+        });
+        Vec::from_iter(ends)
+    };
+    for (node_dies, expected) in [(false, &["reported", "done"][..]), (true, &["reported"])] {
+        store.hand_over();
+        store.world.follow_plans();
+        if node_dies {
+            store.world.expire(&[store.nodes[1]]);
+        }
+        store.finish();
+        assert_eq!(ends(&mut store.world), expected);
+    }
+    store.steer(number, OperationOrder::Skip(1)).unwrap();
+    assert_eq!(ends(&mut store.world)[0], "skipped");
+}
+
+#[test]
 fn a_step_that_fails_too_often_pauses_the_operation_until_people_decide() {
     let mut store = Store::new();
     let mut two = plan(vec![vec![restart("n1"), restart("n2")]]);

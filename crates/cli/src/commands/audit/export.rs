@@ -1,6 +1,6 @@
 //! Writes the audit log, or one item with its proof, to a file: a head, and a line for each item.
 
-use std::io::{BufWriter, Write};
+use std::io::{BufWriter, Read, Write};
 use std::path::Path;
 
 use anyhow::Context as _;
@@ -157,6 +157,20 @@ fn irreplaceable(path: &Path, has: &str) -> anyhow::Error {
     let message = format!("`{}` has {has}, and may be the only copy", path.display());
     let hint = "name another file, or move that one away";
     Failure::new(Code::Conflict, message).with_hint(hint).into()
+}
+
+/// Refuses to replace an export, a proof, a key file or a witness's checkpoint.
+pub(crate) fn check_no_evidence(path: &Path) -> anyhow::Result<()> {
+    let mut start = Vec::new();
+    if let Some(Ok(file)) = path.is_file().then(|| std::fs::File::open(path)) {
+        file.take(64).read_to_end(&mut start)?;
+    }
+    let start = String::from_utf8_lossy(&start);
+    let start = start.trim_start_matches('\u{feff}').trim_start();
+    match start.starts_with('{') || start.starts_with("quorate/") {
+        true => Err(irreplaceable(path, "text such as an audit export or keys")),
+        false => Ok(()),
+    }
 }
 
 /// Refuses to replace an export of another log, or one that has items before number `from`.

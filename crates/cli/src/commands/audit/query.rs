@@ -136,7 +136,15 @@ pub(crate) async fn about_group(client: &Client, group: &GroupName) -> Option<Ve
             return None;
         }
         Err(error) => Err(error.into()),
-        Ok(log) => read_lines(client, log.complete_from..log.size, Some(&about), keep).await,
+        Ok(log) => {
+            let kept = log.complete_from..log.size;
+            let read = read_lines(client, kept.clone(), Some(&about), keep).await;
+            match (read, lines.last()) {
+                // Its last line may be outdated.
+                (Ok(()), Some(last)) => note_gaps(client, kept, &(last.at_ms..=u64::MAX)).await,
+                (read, _) => read,
+            }
+        }
     };
     read.inspect_err(|error| output::note(format!("note: {error:#}")))
         .ok()?;
