@@ -150,7 +150,7 @@ impl<C: Payload> Consensus<C> {
         }
         if rose {
             self.advance_commit(now, out);
-            self.on_target_matched(from, out);
+            self.on_target_matched(now, from, out);
         }
         self.send_appends(now, from, out);
         self.tell_commit(now, from, out);

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use quorate_types::{ReplicaId, Term, Time};
+use quorate_types::{LogIndex, ReplicaId, Term, Time};
 
 use crate::placement::LAG_MAX;
-use crate::{Consensus, LogPosition, Message, Output, Payload, Role, TransferError};
+use crate::{Consensus, LogPosition, Message, Output, Payload, ProposeError, Role, TransferError};
 
 /// The longest time that a transfer waits for the leader to apply its log.
 const OWN_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -19,7 +19,10 @@ pub(crate) struct Transfer {
     pub(crate) to: ReplicaId,
     /// When it is abandoned.
     pub(crate) deadline: Time,
+    /// Whether the target was told to stand, with the log as it is.
     pub(crate) is_told: bool,
+    /// Until then not even vital commands are appended, so that the target can catch up and win.
+    quiet_until: Time,
     began_at: Time,
 }
 
@@ -85,9 +88,10 @@ impl<C: Payload> Consensus<C> {
             to,
             deadline: now + window,
             is_told: false,
+            quiet_until: now + window / 2,
             began_at: now,
         });
-        self.on_target_matched(to, out);
+        self.on_target_matched(now, to, out);
         self.send_appends(now, to, out);
         Ok(())
     }
@@ -173,10 +177,39 @@ impl<C: Payload> Consensus<C> {
         let window = self.window();
         if let Some(transfer) = self.leading.as_mut().and_then(|it| it.transfer.as_mut()) {
             transfer.deadline = now + window + now.since(transfer.began_at).min(TARGET_WAIT_MAX);
+            transfer.quiet_until = now + window / 2;
             let to = transfer.to;
-            self.on_target_matched(to, out);
+            self.on_target_matched(now, to, out);
         }
         self.end_call(now, out);
+    }
+
+    /// Whether a transfer's target is about to take over. A further entry could prevent that.
+    #[must_use]
+    pub fn awaits_successor(&self, now: Time) -> bool {
+        let transfer = self.leading.as_ref().and_then(|it| it.transfer);
+        transfer.is_some_and(|it| now < it.quiet_until)
+    }
+
+    /// Like [`propose`](Self::propose), for a command that cannot wait as long as a transfer may.
+    ///
+    /// # Errors
+    /// [`ProposeError`]; `Transferring` only while it [awaits its successor](Self::awaits_successor).
+    pub fn propose_vital(
+        &mut self,
+        now: Time,
+        command: C,
+        out: &mut Vec<Output<C>>,
+    ) -> Result<LogIndex, ProposeError> {
+        let may_pass = !self.awaits_successor(now);
+        let paused = (self.leading.as_mut()).and_then(|it| it.transfer.take_if(|_| may_pass));
+        let proposed = self.propose(now, vec![command], out);
+        if let Some((mut transfer, leading)) = paused.zip(self.leading.as_mut()) {
+            // The target is told again once it has this entry too.
+            transfer.is_told &= proposed.is_err();
+            leading.transfer = Some(transfer);
+        }
+        proposed
     }
 
     /// Abandons a transfer whose target did not take over in time (thesis, section 3.10).
@@ -193,8 +226,13 @@ impl<C: Payload> Consensus<C> {
     }
 
     /// Tells the target to stand once it has the whole log.
-    pub(crate) fn on_target_matched(&mut self, peer: ReplicaId, out: &mut Vec<Output<C>>) {
-        let last = self.log.last().index;
+    pub(crate) fn on_target_matched(
+        &mut self,
+        now: Time,
+        peer: ReplicaId,
+        out: &mut Vec<Output<C>>,
+    ) {
+        let (last, window) = (self.log.last().index, self.window());
         let Some(leading) = &mut self.leading else {
             return;
         };
@@ -206,7 +244,7 @@ impl<C: Payload> Consensus<C> {
             .get(&peer)
             .is_some_and(|progress| progress.matched == last);
         if transfer.to == peer && !transfer.is_told && has_all && !self.applying.is_busy {
-            transfer.is_told = true;
+            (transfer.is_told, transfer.quiet_until) = (true, now + window / 2);
             let term = self.hard_state.term;
             self.send(peer, Message::TimeoutNow { term }, out);
         }

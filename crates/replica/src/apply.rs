@@ -163,7 +163,6 @@ impl Replica {
         if let Some(serving) = self.serving_mut() {
             serving.applied(index);
         }
-        self.note_refused_end(now, envelope);
         if let Some(origin) = self.pending.proposed.remove(&index) {
             assert_ne!(
                 envelope.request,

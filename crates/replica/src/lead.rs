@@ -7,8 +7,8 @@ use std::time::Duration;
 use quorate_consensus::{Output as Order, RoundId, TransferError};
 use quorate_coord::{Command, Envelope, Event, RequestKey, State};
 use quorate_types::{
-    ClusterTime, ContractVersion, FeatureLevel, LogIndex, Principal, SessionId, SessionKey, Term,
-    Time, TraceId, WallTime,
+    ClusterTime, ContractVersion, FeatureLevel, LogIndex, Principal, SessionKey, Term, Time,
+    TraceId, WallTime,
 };
 
 use crate::ballots::KeysHeard;
@@ -18,7 +18,6 @@ use crate::lease::{Leases, Logged};
 use crate::output::Output;
 use crate::pending::{Confirming, Origin, Queued};
 use crate::planning::Planning;
-use crate::refused_ends::{self, RefusedEnds};
 use crate::renewal::Renewal;
 use crate::replica::Replica;
 use crate::revocation::Revoked;
@@ -101,7 +100,6 @@ pub(crate) struct Serving {
     advance: Option<LogIndex>,
     /// Commands that end sessions, appended but not yet applied.
     ending: BTreeMap<LogIndex, Vec<SessionKey>>,
-    refused_ends: RefusedEnds,
     /// Removals of silence marks, appended but not yet applied.
     unmarking: BTreeMap<LogIndex, Vec<SessionKey>>,
     /// The last entry that marks silent sessions. Marks are renewed only once it is applied, so that
@@ -255,7 +253,6 @@ impl Replica {
             stamp: (self.state.cluster_time(), now),
             advance: None,
             ending: BTreeMap::new(),
-            refused_ends: RefusedEnds::default(),
             unmarking: BTreeMap::new(),
             marking: LogIndex::ZERO,
             congestion: Congestion::default(),
@@ -289,10 +286,7 @@ impl Replica {
         } in std::mem::take(&mut self.pending.queued)
         {
             match request {
-                Request::Propose(proposal) => match self.check_end(now, &proposal) {
-                    Ok(()) => proposals.push((origin, *proposal)),
-                    Err(refusal) => self.pending.answer(origin, Response::Refused(refusal), out),
-                },
+                Request::Propose(proposal) => proposals.push((origin, *proposal)),
                 Request::KeepAlive { session, seq } => {
                     let serving = self
                         .serving_mut()
@@ -372,6 +366,19 @@ impl Replica {
         out: &mut Vec<Output>,
     ) -> Vec<Confirming> {
         if spoke_again.is_empty() {
+            return Vec::new();
+        }
+        if self.consensus.awaits_successor(now) {
+            // A refusal would end the stream of an etcd client, with all its other leases.
+            let deadline = now + self.config.call_timeout * 3 / 5;
+            let again = spoke_again
+                .into_iter()
+                .map(|(origin, session, seq)| Queued {
+                    origin,
+                    request: Request::KeepAlive { session, seq },
+                    deadline,
+                });
+            self.pending.queued.extend(again);
             return Vec::new();
         }
         let mut sessions: Vec<_> = spoke_again.iter().map(|(_, session, _)| *session).collect();
@@ -567,7 +574,11 @@ impl Replica {
             .unzip();
         let ends: Vec<_> = envelopes
             .iter()
-            .map(|envelope| self.ends_appended_by(&envelope.command))
+            .map(|envelope| match envelope.command {
+                Command::CloseSession { session } => vec![session],
+                // Also a revocation: it may be denied (protocol, section 2).
+                _ => Vec::new(),
+            })
             .collect();
         match self.consensus.propose(now, envelopes, orders) {
             Ok(first) => {
@@ -582,53 +593,6 @@ impl Replica {
                 for origin in origins {
                     self.pending.answer(origin, Response::Refused(refusal), out);
                 }
-            }
-        }
-    }
-
-    /// The live sessions that a command would end.
-    fn ends_appended_by(&self, command: &Command) -> Vec<SessionKey> {
-        match command {
-            Command::CloseSession { session } => vec![*session],
-            Command::RevokeSession { session } => self
-                .state
-                .session(*session)
-                .map(|session| session.key)
-                .into_iter()
-                .collect(),
-            Command::RevokeLease { id, .. } => self
-                .state
-                .session(SessionId(*id))
-                .filter(|session| session.node.is_none())
-                .map(|session| session.key)
-                .into_iter()
-                .collect(),
-            _ => Vec::new(),
-        }
-    }
-
-    /// Refuses the end of a session if its user has just tried too often in vain.
-    fn check_end(&mut self, now: Time, proposal: &Proposal) -> Result<(), Refusal> {
-        for session in self.ends_appended_by(&proposal.command) {
-            let attempt = refused_ends::attempt(session, &proposal.principal, &proposal.command);
-            let serving = self.serving_mut().expect("only a serving leader appends");
-            if let Some(left) = serving.refused_ends.pause_left(&attempt, now) {
-                let retry_after_ms = left.as_millis() as u64 + 1;
-                return Err(Refusal::Overloaded { retry_after_ms });
-            }
-        }
-        Ok(())
-    }
-
-    /// Counts a refusal if the command just applied should have ended a session that still lives.
-    pub(crate) fn note_refused_end(&mut self, now: Time, envelope: &Envelope) {
-        for session in self.ends_appended_by(&envelope.command) {
-            if let Some(serving) = self.serving_mut()
-                && (serving.leases.is_answerable(session) || serving.leases.is_ending(session))
-            {
-                let attempt =
-                    refused_ends::attempt(session, &envelope.principal, &envelope.command);
-                serving.refused_ends.note(attempt, now);
             }
         }
     }
@@ -673,7 +637,11 @@ impl Replica {
             let seed = self.config.incarnation ^ self.last_index().0;
             envelope.trace = TraceId(fastrand::Rng::with_seed(seed).u128(1..));
         }
-        match self.consensus.propose(now, vec![envelope], orders) {
+        let proposed = match envelope.command {
+            Command::UnmarkSilent { .. } => self.consensus.propose_vital(now, envelope, orders),
+            _ => self.consensus.propose(now, vec![envelope], orders),
+        };
+        match proposed {
             Ok(index) => Ok(index),
             Err(error) => {
                 self.serving_mut().expect("it still serves").retry_at = now + RETRY_AFTER;

@@ -26,7 +26,6 @@ mod peer;
 mod pending;
 mod planning;
 mod record;
-mod refused_ends;
 mod relay;
 mod renewal;
 mod replica;

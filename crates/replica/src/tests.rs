@@ -628,22 +628,6 @@ fn a_keep_alive_during_a_refused_end_gives_no_belief() {
 }
 
 #[test]
-fn refused_ends_in_a_row_do_not_starve_a_session() {
-    let mut cluster = Cluster::of(3);
-    cluster.run(ms(1_000));
-    let (session, leader) = (cluster.open("n1"), cluster.leader());
-    let close = vain_close(&mut cluster, session);
-    let mut kept = 0;
-    for seq in 1..=100 {
-        cluster.call(leader, close.clone());
-        let answer = cluster.ask(leader, Request::KeepAlive { session, seq });
-        kept += u32::from(matches!(answer, Response::KeptAlive { .. }));
-        cluster.run(ms(50));
-    }
-    assert!(kept >= 85, "{kept}");
-}
-
-#[test]
 fn an_answer_to_an_earlier_process_of_a_server_is_ignored() {
     let mut cluster = Cluster::of(3);
     cluster.run(ms(1_000));

@@ -20,6 +20,9 @@ mod level;
 
 use level::Level;
 
+/// How often `transfer-leader` asks who leads.
+const TRANSFER_POLL: Duration = Duration::from_millis(50);
+
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct StatusArgs {
     /// Ask only the given endpoints, not the other members that they name.
@@ -564,13 +567,33 @@ impl TransferLeaderArgs {
             .confirm(self.careful, &format!("Make {target} the leader?"))
             .await?;
         client.transfer_leader(to).await?;
+        let has_moved = |now: ServerStatus| match to {
+            Some(_) => now.leader == to,
+            None => now.leader.is_some() && now.term > status.term,
+        };
+        let moved = async {
+            while !client.status().await.is_ok_and(has_moved) {
+                tokio::time::sleep(TRANSFER_POLL).await;
+            }
+        };
+        if tokio::time::timeout(context.timeout(), moved)
+            .await
+            .is_err()
+        {
+            let message = format!(
+                "the leadership has not moved to {target} within {:?}",
+                context.timeout()
+            );
+            let hint = "it may still move, after a slow transaction; `quorate status` shows the leader, and who lags";
+            return Err(Failure::new(Code::Unknown, message).with_hint(hint).into());
+        }
         #[derive(Serialize)]
         struct Ordered {
             to: Option<ReplicaId>,
         }
         context.done(
             &Ordered { to },
-            &format!("the leadership moves to {target}; `quorate status` shows it"),
+            &format!("the leadership has moved to {target}"),
         )
     }
 

@@ -168,6 +168,11 @@ fn a_handover_waits_for_a_large_entry_so_that_keep_alives_are_answered_throughou
         let mut cluster = Cluster::of(3);
         cluster.run(ms(1_000));
         let (_, session) = cluster.lead("g", "n1");
+        let rare = cluster.open_for("n2", ms(60_000));
+        for seq in 0..60 {
+            cluster.run(ms(100));
+            assert!(cluster.is_kept_alive(cluster.leader(), session, seq));
+        }
         let (old, all) = (cluster.leader(), [1, 2, 3].map(ReplicaId));
         for id in all {
             cluster.slow_down(id);
@@ -178,7 +183,18 @@ fn a_handover_waits_for_a_large_entry_so_that_keep_alives_are_answered_throughou
         for tick in 0..=30 + lag_ms / 100 {
             cluster.run(ms(100));
             assert_eq!(cluster.leader(), old);
-            assert!(cluster.is_kept_alive(old, session, tick + 1));
+            assert!(cluster.is_kept_alive(old, session, 60 + tick));
+            if tick == 10 {
+                assert!(
+                    cluster
+                        .state()
+                        .session(rare.id)
+                        .unwrap()
+                        .silent_ms
+                        .is_some()
+                );
+                assert!(cluster.is_kept_alive(old, rare, 1));
+            }
             if tick == 30 {
                 cluster.finish(old);
             }
@@ -193,8 +209,56 @@ fn a_handover_waits_for_a_large_entry_so_that_keep_alives_are_answered_throughou
         }
         cluster.run(ms(10));
         assert_eq!(cluster.leader() != old, is_patient);
-        assert!(cluster.is_kept_alive(old, session, 100));
+        assert!(cluster.is_kept_alive(old, session, 999));
     }
+}
+
+#[test]
+fn a_late_keep_alive_is_answered_while_the_target_of_a_handover_still_applies() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let session = cluster.open_for("n1", ms(60_000));
+    cluster.run(ms(6_000));
+    let (old, all) = (cluster.leader(), [1, 2, 3].map(ReplicaId));
+    for id in all {
+        cluster.slow_down(id);
+    }
+    cluster.create(old, "many/", 101);
+    cluster.run(ms(10));
+    cluster.step(old, Input::HandOver);
+    cluster.run(ms(2_000));
+    cluster.finish(old);
+    let late = cluster.call(old, Request::KeepAlive { session, seq: 1 });
+    cluster.run(ms(500));
+    assert!(matches!(cluster.answers[&late], Response::KeptAlive { .. }));
+    for id in all {
+        cluster.finish(id);
+    }
+    cluster.run(ms(10));
+    assert_ne!(cluster.leader(), old);
+}
+
+#[test]
+fn a_revocation_stops_keep_alives_only_once_it_has_taken_effect() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let (session, leader) = (cluster.open("n1"), cluster.leader());
+    cluster.slow_down(leader);
+    cluster.create(leader, "many/", 101);
+    let revoke = Command::RevokeSession {
+        session: session.id,
+    };
+    cluster.call(leader, proposal(7, revoke));
+    for seq in 1..=30 {
+        cluster.run(ms(100));
+        assert!(cluster.is_kept_alive(leader, session, seq));
+    }
+    cluster.finish(leader);
+    assert!(!cluster.is_kept_alive(leader, session, 31));
+    cluster.run(TTL);
+    assert!(cluster.state().session(session.id).is_some());
+    cluster.run(ms(100));
+    assert!(cluster.state().session(session.id).is_none());
 }
 
 #[test]
