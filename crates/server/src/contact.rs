@@ -24,6 +24,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A watch begins anew with a snapshot, so it leaves a lagging server only after this long.
 pub(crate) const WATCH_LAG_MAX: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// Calls on which leases depend bear this much lag, or time without a leader. Elections are
+/// shorter, and etcd's Go client needs as long to try another server.
+pub(crate) const LEASE_PATIENCE: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
@@ -31,6 +34,8 @@ struct Seen {
     current_at: Option<Instant>,
     /// Since when no leader is known.
     lost_at: Option<Instant>,
+    /// Since when a leader is known again.
+    found_at: Option<Instant>,
 }
 
 /// This server's contact with the cluster. [`follow_forever`] keeps it up to date.
@@ -75,6 +80,36 @@ impl Contact {
         }
         let message = "this server lags behind the leader: ask another server";
         Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100))
+    }
+
+    /// Whether this server has had no leader for a while, or one with which it does not keep up.
+    pub(crate) fn is_unfit_for_leases(&self) -> bool {
+        let seen = *self.0.borrow();
+        match seen.lost_at {
+            Some(at) => at.elapsed() >= LEASE_PATIENCE,
+            None => {
+                seen.found_at
+                    .is_none_or(|at| at.elapsed() >= LEASE_PATIENCE)
+                    && self.check_lag(LEASE_PATIENCE).is_err()
+            }
+        }
+    }
+
+    /// Runs a call, but gives up once it waits and `is_hopeless` holds. Its client can then reach
+    /// another server before its leases expire.
+    pub(crate) async fn unless<T>(
+        &self,
+        is_hopeless: impl Fn(&Self) -> bool,
+        call: impl Future<Output = T>,
+    ) -> Option<T> {
+        let mut call = std::pin::pin!(call);
+        loop {
+            match timeout(RETRY_INTERVAL, &mut call).await {
+                Ok(answer) => return Some(answer),
+                Err(_) if is_hopeless(self) => return None,
+                Err(_) => {}
+            }
+        }
     }
 
     /// Waits until this server is too far behind for watches.
@@ -136,6 +171,32 @@ async fn follow_leader(api: &ApiState) -> Result<Infallible, watch::error::RecvE
         role.wait_for(|it| it.leader.is_none()).await?;
         (api.contact.0).send_modify(|it| it.lost_at = Some(Instant::now()));
         role.wait_for(|it| it.leader.is_some()).await?;
-        api.contact.0.send_modify(|it| it.lost_at = None);
+        let found_at = Some(Instant::now());
+        (api.contact.0).send_modify(|it| (it.lost_at, it.found_at) = (None, found_at));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_is_unfit_for_leases_once_it_lags_or_lacks_a_leader_for_longer_than_an_election() {
+        let is_unfit = |ages_ms: [Option<u64>; 3]| {
+            let ago = |ms| Instant::now() - Duration::from_millis(ms);
+            let [current_at, lost_at, found_at] = ages_ms.map(|it| it.map(ago));
+            let seen = Seen {
+                current_at,
+                lost_at,
+                found_at,
+            };
+            Contact(watch::Sender::new(seen)).is_unfit_for_leases()
+        };
+        assert!(!is_unfit([Some(0), None, Some(9_000)]));
+        assert!(!is_unfit([Some(0), Some(0), Some(9_000)]), "an election");
+        assert!(!is_unfit([Some(3_000), None, Some(0)]), "just after one");
+        assert!(is_unfit([Some(900), Some(600), Some(9_000)]), "cut off");
+        assert!(is_unfit([Some(2_000), None, Some(9_000)]), "it lags");
+        assert!(is_unfit([None, None, Some(600)]), "it has restarted");
     }
 }

@@ -164,6 +164,11 @@ impl Etcd {
     }
 
     async fn apply_once(&self, caller: &Caller, command: Command) -> Result<Outcome, Status> {
+        let lag_max = Duration::from_millis(match command {
+            // Its TTL runs meanwhile.
+            Command::GrantLease { .. } => 100,
+            _ => 1_000,
+        });
         let proposal = self.api.proposal(
             caller.principal.clone(),
             TraceId::default(),
@@ -178,11 +183,8 @@ impl Etcd {
             other => unreachable!("a proposal was answered with {other:?}"),
         };
         // The change is applied already: don't wait long if this server lags.
-        let _ = tokio::time::timeout(
-            Duration::from_secs(1),
-            self.api.publisher.reached(index, Revision::ZERO),
-        )
-        .await;
+        let reached = self.api.publisher.reached(index, Revision::ZERO);
+        let _ = tokio::time::timeout(lag_max, reached).await;
         Ok(outcome)
     }
 

@@ -271,6 +271,7 @@ fn a_server_that_lags_sends_agents_and_holders_of_new_leases_elsewhere() {
     let request = "POST /v3/lease/keepalive HTTP/1.0\r\nContent-Length: 8\r\n\r\n{\"ID\":7}";
     stream.write_all(request.as_bytes()).unwrap();
     stream.read_to_string(&mut answer).unwrap();
-    // Clients go elsewhere on UNAVAILABLE. Its text depends on whether this server has led.
+    // Clients go elsewhere on UNAVAILABLE. "No leader" would come only after a call's timeout.
     assert!(answer.contains(r#""grpc_code":14"#), "{answer}");
+    assert!(answer.contains("waiting for the applied index"), "{answer}");
 }

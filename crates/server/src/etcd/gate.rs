@@ -13,13 +13,18 @@ use tonic::Status;
 use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
-use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, led};
-use crate::contact::NO_LEADER_TIME;
+use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
+use crate::contact::{Contact, NO_LEADER_TIME};
 use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
 const KV: &str = "/etcdserverpb.KV/";
 const LEASE: &str = "/etcdserverpb.Lease/";
+/// What a client waits for before its keep-alives flow. etcd's Go client logs in for each stream.
+const BEFORE_KEEP_ALIVES: [&str; 2] = [
+    "/etcdserverpb.Auth/Authenticate",
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+];
 
 /// The checks before each call, and the services that are called most.
 #[derive(Clone)]
@@ -63,6 +68,19 @@ impl Gate {
 
     /// Passes a call on to `serve`, unless this server cannot serve it.
     async fn pass(
+        &self,
+        request: Request<Body>,
+        serve: impl AsyncFnOnce(Request<Body>) -> Response<Body>,
+    ) -> Response<Body> {
+        if !BEFORE_KEEP_ALIVES.contains(&request.uri().path()) {
+            return self.check_and_serve(request, serve).await;
+        }
+        let served = Box::pin(self.check_and_serve(request, serve));
+        let served = (self.etcd.api.contact).unless(Contact::is_unfit_for_leases, served);
+        (served.await).unwrap_or_else(|| errors::behind().into_http())
+    }
+
+    async fn check_and_serve(
         &self,
         mut request: Request<Body>,
         serve: impl AsyncFnOnce(Request<Body>) -> Response<Body>,

@@ -18,6 +18,7 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Caller, Etcd, convert, errors};
+use crate::contact::{Contact, LEASE_PATIENCE};
 use crate::publish::Version;
 
 /// etcd's limit for TTLs, in seconds.
@@ -29,8 +30,6 @@ const KEEP_ALIVES_TOGETHER: usize = 256;
 const ENDING_STEPS_MAX: usize = 1_200;
 const ENDING_STEPS_IN_ORDER: usize = 4;
 const ENDING_STEP: Duration = Duration::from_millis(50);
-/// How long a keep-alive waits for this server to catch up; a tenth if it is known to lag.
-const CATCH_UP_MAX: Duration = Duration::from_millis(500);
 /// Attempts to find an id that is free.
 const DRAWS_MAX: usize = 8;
 
@@ -88,15 +87,28 @@ impl Etcd {
     /// A version with everything that was committed when the call arrived. A server that lags sends
     /// the client to another one instead, since the lease could expire meanwhile.
     async fn newest_unless_lagging(&self) -> Result<Arc<Version>, Status> {
-        let index = self.read_index().await?;
-        let is_current = self.api.contact.check_lag(Duration::ZERO).is_ok();
-        let limit = if is_current {
-            CATCH_UP_MAX
-        } else {
-            CATCH_UP_MAX / 10
+        let newest = async {
+            // At a follower, even the index is answered only once it is applied.
+            let index = self.read_index().await?;
+            Ok(self.api.publisher.reached(index, Revision::ZERO).await)
         };
-        let reached = self.api.publisher.reached(index, Revision::ZERO);
-        (tokio::time::timeout(limit, reached).await).map_err(|_| errors::behind())
+        let newest = (self.api.contact).unless(Contact::is_unfit_for_leases, newest);
+        // The lag may have just begun.
+        let newest = tokio::time::timeout(LEASE_PATIENCE, newest).await;
+        newest.ok().flatten().ok_or_else(errors::behind)?
+    }
+
+    /// Passes a keep-alive to the leader. Without one, a short lease soon tries another server.
+    async fn renew(&self, session: SessionKey) -> Answer {
+        let is_cut_off = |contact: &Contact| {
+            let version = self.api.publisher.version();
+            let ttl_ms = version.state.session(session.id).map_or(0, |it| it.ttl_ms);
+            let limit = Duration::from_millis(ttl_ms / 6).max(LEASE_PATIENCE);
+            contact.check(limit).is_err()
+        };
+        let call = self.api.calls.call(Call::KeepAlive { session, seq: 0 });
+        // Not "no leader", on which the Go client may give its leases up.
+        (self.api.contact.unless(is_cut_off, call).await).unwrap_or(Answer::Unknown)
     }
 
     /// Keeps a lease alive and returns its TTL; 0 if there is no such lease, and `None` if it is
@@ -119,8 +131,7 @@ impl Etcd {
                 // The keep-alive does not wait for the log. If this fails, the next one tries again.
                 tokio::spawn(async move { api.propose_as(user, adopt).await });
             }
-            let call = Call::KeepAlive { session, seq: 0 };
-            match self.api.calls.call(call).await {
+            match self.renew(session).await {
                 Answer::KeptAlive { ttl_ms, .. } => return Ok(Some(seconds(ttl_ms))),
                 // This server may lag, and show a lease that ended and whose id was granted again.
                 Answer::SessionGone { .. } => {

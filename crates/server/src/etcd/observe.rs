@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use quorate_coord::kv::{Blob, KeyValue, KvChange, KvError, KvOp, KvStore, Range};
+use quorate_types::Principal;
 use quorate_wire::etcd::v3electionpb as election;
 use tonic::Status;
 
@@ -17,6 +18,7 @@ const CANDIDATES_MAX: usize = 32;
 
 pub(super) struct Observer {
     etcd: Etcd,
+    user: Principal,
     leaders: Leaders,
     follow: Option<Follow>,
 }
@@ -33,6 +35,7 @@ impl Observer {
         };
         Ok(Self {
             etcd,
+            user: caller.sharer(),
             leaders,
             follow: None,
         })
@@ -50,9 +53,9 @@ impl Observer {
             match &mut self.follow {
                 Some(follow) => match follow.next().await {
                     Some(changes) => {
-                        let version = self.etcd.api.publisher.version();
-                        let taken = self.leaders.take(changes.iter(), version.state.kv());
-                        taken.map_err(|error| errors::of_kv(&error))?;
+                        let count = changes.len();
+                        self.update(count, move |it, store| it.take(changes.iter(), store))
+                            .await?;
                     }
                     None => self.follow = None,
                 },
@@ -62,11 +65,35 @@ impl Observer {
                     let prefix = self.leaders.prefix.clone();
                     self.follow = Some(self.etcd.waiting.follow(prefix));
                     let version = self.etcd.api.publisher.version();
-                    let caught_up = self.leaders.catch_up(version.state.kv());
-                    caught_up.map_err(|error| errors::of_kv(&error))?;
+                    let missed = version.state.kv().changes(self.leaders.next);
+                    let count = missed.take(CANDIDATES_MAX + 1).count();
+                    drop(version);
+                    self.update(count, Leaders::catch_up).await?;
                 }
             }
         }
+    }
+
+    /// Processes `count` changes. If they may use up the remembered candidates, the prefix is
+    /// scanned again, which must not hold up the network thread.
+    async fn update(
+        &mut self,
+        count: usize,
+        work: impl FnOnce(&mut Leaders, &KvStore) -> Result<(), KvError> + Send + 'static,
+    ) -> Result<(), Status> {
+        let (api, known) = (&self.etcd.api, self.leaders.candidates.len());
+        if count < known || !self.leaders.has_more && known + count <= CANDIDATES_MAX {
+            let done = work(&mut self.leaders, api.publisher.version().state.kv());
+            return done.map_err(|error| errors::of_kv(&error));
+        }
+        let seat = api.calls.admission.admit_catch_up(&self.user).await;
+        let (version, mut leaders) = (api.publisher.version(), self.leaders.clone());
+        let updated = self.etcd.build_aside(Some(seat), move || {
+            work(&mut leaders, version.state.kv()).map_err(|error| errors::of_kv(&error))?;
+            Ok((leaders, 0))
+        });
+        self.leaders = updated.await?.into_inner();
+        Ok(())
     }
 }
 
@@ -75,6 +102,7 @@ impl Observer {
 /// # Invariants
 /// - `candidates` holds the first of the keys below the prefix after revision `next - 1`: all of
 ///   them, unless `has_more`.
+#[derive(Clone)]
 struct Leaders {
     prefix: Blob,
     /// By creation, then key, since one transaction may create several.
