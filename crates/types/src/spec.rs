@@ -144,6 +144,15 @@ impl GroupSpec {
         self.prefer.iter().filter(|it| it.0.starts_with("quorate/"))
     }
 
+    /// Adds the [reserved labels](Self::reserved_labels) of `old` for which it has no value.
+    pub fn keep_reserved_labels(&mut self, old: &Self) {
+        for label in old.reserved_labels() {
+            if self.prefer.iter().all(|it| it.0 != label.0) {
+                self.prefer.push(label.clone());
+            }
+        }
+    }
+
     /// Its approximate encoded size in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> usize {

@@ -28,14 +28,15 @@ fn check_spec(spec: &ShardSpec) -> Result<(), Rejection> {
     within(Quantity::AwayMax, spec.away_max_ms, 1, u64::from(u32::MAX))
 }
 
-/// `own`, with the fields that differ between `old` and `new` taken from `new`.
+/// `own`, with the fields that differ between `old` and `new` taken from `new`. It keeps its
+/// reserved labels, such as a pause.
 fn with_changes(own: &GroupSpec, old: &GroupSpec, new: &GroupSpec) -> GroupSpec {
     macro_rules! merged {
         ($($field:ident),*) => {
             GroupSpec { $($field: if old.$field == new.$field { own } else { new }.$field.clone()),* }
         };
     }
-    merged!(
+    let mut spec = merged!(
         require,
         prefer,
         policy,
@@ -50,7 +51,12 @@ fn with_changes(own: &GroupSpec, old: &GroupSpec, new: &GroupSpec) -> GroupSpec 
         weight,
         depose_quorum,
         depose_window_ms
-    )
+    );
+    if spec.prefer != own.prefer {
+        (spec.prefer).retain(|it| new.reserved_labels().all(|label| label != it));
+        spec.keep_reserved_labels(own);
+    }
+    spec
 }
 
 impl State {

@@ -44,7 +44,10 @@ impl ApplyArgs {
                 .collect();
         let mut plan = Plan::default();
         let (mut create, mut update) = (Vec::new(), Vec::new());
-        for (name, spec) in wanted {
+        for (name, mut spec) in wanted {
+            if let Some((before, _)) = found.get(&name) {
+                spec.keep_reserved_labels(before);
+            }
             match found.get(&name) {
                 None => {
                     plan.create.push(name.clone());

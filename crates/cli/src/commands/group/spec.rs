@@ -108,18 +108,13 @@ impl SpecArgs {
             }
             (None, None, policy) => policy,
         };
-        let prefer = self.prefer.as_deref().map(|given| {
-            let given = List::all(given);
-            let is_kept = |old: &&(String, String)| given.iter().all(|new| new.0 != old.0);
-            let kept = base.reserved_labels().filter(is_kept);
-            given.iter().chain(kept).cloned().collect()
-        });
-        Ok(GroupSpec {
+        let old = base.clone();
+        let mut spec = GroupSpec {
             require: self
                 .require
                 .as_deref()
                 .map_or(base.require, |given| List::all(given).into_iter().collect()),
-            prefer: prefer.unwrap_or(base.prefer),
+            prefer: self.prefer.as_deref().map_or(base.prefer, List::all),
             policy,
             readiness: self.readiness.unwrap_or(base.readiness),
             prepare_deadline_ms: self.prepare_deadline.unwrap_or(base.prepare_deadline_ms),
@@ -136,7 +131,9 @@ impl SpecArgs {
             weight: self.weight.unwrap_or(base.weight),
             depose_quorum: self.depose_quorum.unwrap_or(base.depose_quorum),
             depose_window_ms: self.depose_window.unwrap_or(base.depose_window_ms),
-        })
+        };
+        spec.keep_reserved_labels(&old);
+        Ok(spec)
     }
 }
 

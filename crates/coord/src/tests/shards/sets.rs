@@ -1034,4 +1034,13 @@ fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
         world.by("abe", Command::Decide { change, decision }),
         Err(Rejection::UnknownChange { change })
     );
+
+    // A free change of the set does not end the pause.
+    let mut spec = world.state.shard_spec(&group("s")).unwrap().clone();
+    spec.group.prefer.push(("zone".into(), "b".into()));
+    let set = group("s");
+    let order = ShardOrder::Change { set, spec };
+    world.by("ada", Command::SteerShards { order }).unwrap();
+    let labels = world.group("s/0000").spec.prefer.iter().map(|it| &it.0);
+    assert_eq!(Vec::from_iter(labels), ["zone", "quorate/paused"]);
 }
