@@ -178,7 +178,10 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
             step,
             node,
             end,
+            undoes,
         } => {
+            let is_of_undo = *undoes && *end != StepEnd::Undone;
+            let undo = if is_of_undo { "the undo of " } else { "" };
             let on = node
                 .as_ref()
                 .map(|node| format!(" on {}", word(node.as_str())))
@@ -186,12 +189,13 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
             let end = match end {
                 StepEnd::Done => "is done".into(),
                 StepEnd::Undone => "was undone".into(),
-                StepEnd::Reported => "ran its command, and waits for its node to be back".into(),
+                StepEnd::Reported => "was reported as successful, and waits for its node".into(),
+                StepEnd::Interrupted => "was interrupted, and may have taken effect".into(),
                 StepEnd::Skipped => "was skipped, and may have taken effect".into(),
                 StepEnd::Failed(output) if output.is_empty() => "failed".into(),
                 StepEnd::Failed(output) => format!("failed: {output}"),
             };
-            format!("step {step} of {}{on} {end}", titled(operation, title))
+            format!("{undo}step {step} of {}{on} {end}", titled(operation, title))
         }
         M::OperationPaused {
             operation,

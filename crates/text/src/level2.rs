@@ -130,6 +130,7 @@ pub(crate) fn sentence(message: &M) -> String {
             step,
             node,
             end,
+            undoes: _,
         } => {
             let on = node
                 .as_ref()
@@ -139,7 +140,9 @@ pub(crate) fn sentence(message: &M) -> String {
                 StepEnd::Done => "is done".into(),
                 StepEnd::Undone => "was undone".into(),
                 StepEnd::Failed(output) => format!("failed: {output}"),
-                StepEnd::Reported | StepEnd::Skipped => return message.render(),
+                StepEnd::Reported | StepEnd::Skipped | StepEnd::Interrupted => {
+                    return message.render();
+                }
             };
             format!("step {step} of operation {operation} ({title}){on} {end}")
         }

@@ -150,6 +150,8 @@ pub enum Message {
         step: u32,
         node: Option<NodeName>,
         end: StepEnd,
+        /// Whether it is about the step's undo.
+        undoes: bool,
     },
     OperationPaused {
         operation: OperationNumber,
@@ -462,10 +464,12 @@ pub enum StepEnd {
     Done,
     Undone,
     Failed(String),
-    /// Its command succeeded. The step ends once its node is back.
+    /// Its agent reported success. The step ends once its node is back.
     Reported,
     /// An operator left it out after it was ordered.
     Skipped,
+    /// Its order was taken back.
+    Interrupted,
 }
 
 /// An input that has limits.

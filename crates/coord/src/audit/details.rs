@@ -184,6 +184,11 @@ impl State {
                 ]
                 .concat()
             }
+            Command::Operations(OperationCommand::Cancel(number)) => {
+                let mut all = self.operations();
+                let is_second = all.any(|it| it.0 == *number && it.1.progress.is_cancelled);
+                Vec::from_iter(is_second.then(|| Field::new("stops_running_commands", &true)))
+            }
             Command::Rebalance { moves_max, .. } => vec![Field::new("moves_max", moves_max)],
             Command::RevokeSession { session } => self.fields_of_session(*session),
             Command::RevokeLease { id, .. } => self.fields_of_session(SessionId(*id)),
@@ -231,7 +236,9 @@ impl State {
                 Field::new("node", &it.node),
             ]
         });
-        fields.into_iter().flatten().collect()
+        let agents = self.agents().filter(|(_, it)| it.session == id);
+        let agents = agents.map(|(name, _)| Field::new("agent", name));
+        fields.into_iter().flatten().chain(agents).collect()
     }
 }
 

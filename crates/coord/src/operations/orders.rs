@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_text::{Message, Quantity};
+use quorate_text::{Message, Quantity, StepEnd};
 use quorate_types::{
     FencingToken, MaintenanceWindow, NodeName, OperationNumber, OperationOrder, OperationPacing,
     OperationPlan, OperationStep, Revision, StepCondition, StepPlace,
@@ -305,6 +305,11 @@ impl State {
         if let Some(stage) = stages.find(|stage| stage.is_final) {
             let stage = stage.name.clone();
             return Err(cannot(number, Message::StageFinal { stage }));
+        }
+        for (at, step) in operation.steps.under_way() {
+            if matches!(step.phase, StepPhase::Ordered { .. }) {
+                self.note_step(cx, number, at, StepEnd::Interrupted);
+            }
         }
         self.operation_mut(number)?.undoes = true;
         for (at, step) in operation.steps.iter().enumerate() {

@@ -212,6 +212,7 @@ impl State {
             step: u32::try_from(at).expect("at most STEPS_MAX"),
             node: node.clone(),
             end,
+            undoes: operation.undoes,
         };
         cx.notes.steps.push(Change::Step {
             operation: number,
@@ -262,6 +263,7 @@ impl State {
                 StepPhase::Waiting
             };
             drop(step);
+            self.note_step(cx, number, at, StepEnd::Interrupted);
             if has_failed {
                 self.note_step(cx, number, at, StepEnd::Failed(String::new()));
             }

@@ -266,7 +266,11 @@ fn the_audit_log_calls_a_step_done_only_once_its_node_is_back() {
             _ => Vec::new(),
         });
         let ends = changes.filter_map(|change| match change {
-            Change::Step { what, .. } => Some(what.as_stored().rsplit('"').nth(1)?.to_owned()),
+            Change::Step { what, .. } => {
+                let (_, end) = what.as_stored().split_once("\"end\":\"")?;
+                let undo = if end.contains("true") { "undo " } else { "" };
+                Some(format!("{undo}{}", end.split_once('"')?.0))
+            }
             _ => None,
         });
         Vec::from_iter(ends)
@@ -281,7 +285,24 @@ fn the_audit_log_calls_a_step_done_only_once_its_node_is_back() {
         assert_eq!(ends(&mut store.world), expected);
     }
     store.steer(number, OperationOrder::Skip(1)).unwrap();
-    assert_eq!(ends(&mut store.world)[0], "skipped");
+    assert_eq!(ends(&mut store.world), ["skipped"]);
+
+    let on_leader = step(
+        StepPlace::Leader(group("a")),
+        "expand",
+        StepCondition::Nothing,
+    );
+    let mut store = Store::new();
+    let change = crate::AccessChange::Record { is_on: true };
+    store.world.apply(Command::Access { change }).unwrap();
+    let number = store.start(plan(vec![vec![on_leader]]));
+    store.world.plans = false;
+    store.steer(number, OperationOrder::Abort).unwrap();
+    assert_eq!(ends(&mut store.world), ["interrupted"]);
+    store.world.advance(60_000);
+    store.world.follow_plans();
+    store.finish();
+    assert_eq!(ends(&mut store.world), ["undo reported", "undo undone"]);
 }
 
 #[test]

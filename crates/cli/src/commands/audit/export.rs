@@ -234,6 +234,7 @@ pub(super) async fn prove(context: &Context, number: u64, path: &Path) -> anyhow
         return Err(irreplaceable(path, "an export"));
     }
     let client = context.client()?;
+    check_replaceable(&client, path, 0).await?;
     let proof = client.prove_record(ProvenRecord::Item(number)).await?;
     let page = client.read_record(number, 1, None).await?;
     let found = page.items.first().filter(|(found, _)| *found == number);
