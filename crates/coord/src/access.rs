@@ -5,7 +5,7 @@
 //! absent: the rights to keys, whose rules are in `kv`.
 
 pub(crate) mod approvals;
-mod basis;
+pub(crate) mod basis;
 pub(crate) mod effects;
 mod nodes;
 pub(crate) mod owners;

@@ -430,6 +430,11 @@ impl State {
                 envelope.command,
                 Command::Kv { .. } | Command::RevokeLease { .. }
             );
+        let is_order = matches!(found.changes.first(), Some(Change::Ordered { .. }));
+        if self.has_planners() && is_own_key && !is_order && !found.keys.is_empty() {
+            // The user has changed the keys, and not what else happened, such as the end of a step.
+            unordered.changes = std::mem::take(&mut found.changes);
+        }
         let mut by = match found.changes.first().or(found.keys.first()) {
             Some(Change::Ordered { .. }) => self.user_of(envelope),
             Some(Change::Key { .. }) if is_own_key => self.user_of(envelope),

@@ -32,6 +32,7 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::access::basis::Steered;
 use crate::context::Context;
 use crate::operations::agents::{Agent, KnownAgent};
 use crate::operations::progress::{OperationProgress, StepRecord};
@@ -372,6 +373,7 @@ impl State {
     }
 
     fn pause_operation(&mut self, cx: &mut Context<'_>, number: OperationNumber, why: Message) {
+        self.drop_waiting_orders(Steered::Operation(number));
         let paused = self.text(why.clone());
         let operation = self.operation_mut(number).expect("it is under way");
         operation.paused = Some(paused);

@@ -446,6 +446,7 @@ pub enum Message {
     },
     LacksRole,
     NoReservedUser,
+    ManagedDatabase,
     TransferLeader {
         to: Option<u64>,
     },

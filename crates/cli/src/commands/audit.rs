@@ -216,6 +216,9 @@ impl AuditArgs {
                 show(context, Some(Subject::Key(key)), when).await
             }
             Verb::RecordKeys { prefix, off } => {
+                if *off {
+                    prefixes::check_uncovered(&client()?, prefix).await?;
+                }
                 let change = AccessChange::RecordKeys {
                     prefix: prefix.clone(),
                     is_on: !off,

@@ -192,7 +192,6 @@ impl ShardsArgs {
             }
             Verb::Split { shard, careful } => {
                 let shard = group_name(shard)?;
-                check_splittable(context, &shard).await?;
                 (ShardOrder::Split { shard }, careful)
             }
             Verb::Merge { shard, careful } => {
@@ -218,17 +217,6 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
         args.count, done.revision
     );
     context.done(&done, &said)
-}
-
-/// No agent would load the new half of a managed database.
-async fn check_splittable(context: &Context, shard: &GroupName) -> anyhow::Result<()> {
-    let found = context.client()?.get_group(shard).await;
-    if found.is_ok_and(|it| it.group.spec.reserved_labels().next().is_some()) {
-        let message = format!("{shard} is a managed database, which cannot be split");
-        let hint = "create another with `quorate redis create`, and move keys yourself";
-        return Err(Failure::usage(message).with_hint(hint).into());
-    }
-    Ok(())
 }
 
 async fn change(context: &Context, args: &ChangeArgs) -> anyhow::Result<u8> {

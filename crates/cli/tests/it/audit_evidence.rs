@@ -272,6 +272,7 @@ fn a_key_that_changed_while_it_was_not_recorded_has_a_gap() {
     ] {
         run(words).ok();
     }
+    run("audit record-keys c/1 --off").fails(4, "recorded as part of");
     assert!(run("audit key c/1").err.contains("unrecorded just after"));
     run("audit key c/1 --at 0s").fails(3, "does not cover");
 }

@@ -15,6 +15,7 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::access::EVERYWHERE;
+use crate::access::basis::Steered;
 use crate::audit::details::check_commands_are_shown;
 use crate::command::validate;
 use crate::command::{Command, Envelope, RequestKey};
@@ -53,6 +54,13 @@ pub enum AskedChange {
 }
 
 impl AskedChange {
+    fn command(&self) -> Option<&Command> {
+        match self {
+            Self::Command(command) => Some(command),
+            Self::Members { .. } => None,
+        }
+    }
+
     /// How often it counts against the limits on waiting changes. Two of any size fit.
     fn weight(&self) -> usize {
         match self {
@@ -147,11 +155,13 @@ impl ApprovalStore {
         Ok(())
     }
 
-    /// Drops a removed user's requests and approvals, so that a new user of that name gets none.
+    /// Drops a removed user's requests and approvals, and the changes of its roles and password, so
+    /// that a new user of that name gets none.
     pub(crate) fn forget_user(&mut self, name: &str) {
         self.waiting.retain(|_, waiting| {
             waiting.approved_by.retain(|it| it.as_str() != name);
-            waiting.by.as_str() != name
+            let changed = waiting.change.command().and_then(Command::changed_user);
+            waiting.by.as_str() != name && changed != Some(name)
         });
     }
 
@@ -236,7 +246,24 @@ impl State {
     ) -> Outcome {
         match self.approvals_for(envelope) {
             Some((action, on, rule)) => self.ask(cx, term, envelope, action, on, rule),
-            None => self.execute(cx, term, envelope),
+            None => self.execute_first(cx, term, envelope),
+        }
+    }
+
+    /// Executes a command ahead of those that wait, and drops the ones whose effect that changes.
+    fn execute_first(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
+        let reply = self.execute(cx, term, envelope)?;
+        if let Some(steered) = Steered::by(&envelope.command) {
+            self.drop_waiting_orders(steered);
+        }
+        Ok(reply)
+    }
+
+    /// Drops the waiting orders about something that has moved on.
+    pub(crate) fn drop_waiting_orders(&mut self, steered: Steered<'_>) {
+        if self.has_planners() && !self.access.approvals.waiting.is_empty() {
+            let waiting = &mut Arc::make_mut(&mut self.access.approvals).waiting;
+            waiting.retain(|_, it| it.change.command().and_then(Steered::by) != Some(steered));
         }
     }
 
@@ -492,7 +519,7 @@ impl State {
                     command: *command,
                 };
                 self.authorize(&asked)?;
-                self.execute(cx, term, &asked)?;
+                self.execute_first(cx, term, &asked)?;
                 None
             }
         };
@@ -514,10 +541,7 @@ impl State {
 
     /// The command that a change would make.
     pub(crate) fn asked_command(&self, number: ChangeNumber) -> Option<&Command> {
-        match &self.access.approvals.waiting.get(&number)?.change {
-            AskedChange::Command(command) => Some(command),
-            AskedChange::Members { .. } => None,
-        }
+        self.access.approvals.waiting.get(&number)?.change.command()
     }
 }
 

@@ -2,14 +2,15 @@
 //! something that nobody has asked for.
 
 use quorate_types::{
-    Action, ApprovalRule, ChangeNumber, GroupName, Revision, SessionId, ShardOrder, ShardSpec,
-    TenureNumber,
+    Action, ApprovalRule, ChangeNumber, GroupName, OperationNumber, OperationOrder, Revision,
+    SessionId, ShardOrder, ShardSpec, TenureNumber,
 };
 use serde::{Deserialize, Serialize};
 
 use super::AccessChange;
 use super::approvals::AskedChange;
 use crate::command::Command;
+use crate::operations::command::OperationCommand;
 use crate::shards::command::ShardCommand;
 use crate::state::State;
 
@@ -25,6 +26,34 @@ pub(crate) struct Basis {
     spec: Option<ShardSpec>,
     /// The rules that a change weakens or ends.
     rules: Vec<(Action, ApprovalRule)>,
+}
+
+/// What an order steers, if its effect depends on earlier orders: a second `cancel` stops running
+/// commands, and a `merge` calls off a split.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Steered<'a> {
+    Operation(OperationNumber),
+    /// The prefix of a set's shards.
+    Set(&'a str),
+}
+
+impl<'a> Steered<'a> {
+    pub(super) fn by(command: &'a Command) -> Option<Self> {
+        match command {
+            Command::SteerOperation {
+                order: OperationOrder::Skip(_),
+                ..
+            } => None,
+            Command::SteerOperation { operation, .. }
+            | Command::Operations(OperationCommand::Cancel(operation)) => {
+                Some(Self::Operation(*operation))
+            }
+            Command::SteerShards {
+                order: ShardOrder::Split { shard } | ShardOrder::Merge { shard },
+            } => Some(Self::Set(shard.as_str().rsplit_once('/')?.0)),
+            _ => None,
+        }
+    }
 }
 
 impl State {

@@ -14,6 +14,26 @@ use crate::kv::AuthChange;
 use crate::sessions::Session;
 use crate::state::State;
 
+impl Command {
+    /// The user whose roles or password it changes.
+    pub(super) fn changed_user(&self) -> Option<&str> {
+        match self {
+            Self::Access {
+                change: AccessChange::Grant { user, .. } | AccessChange::Revoke { user, .. },
+            } => Some(user.as_str()),
+            Self::Auth {
+                change:
+                    AuthChange::DeleteUser { name: user }
+                    | AuthChange::ChangePassword { name: user, .. }
+                    | AuthChange::GrantRole { user, .. }
+                    | AuthChange::RevokeRole { user, .. },
+                ..
+            } => Some(user),
+            _ => None,
+        }
+    }
+}
+
 impl State {
     /// A session from before access control keeps its groups until a user adopts it, or it expires.
     fn is_unrestricted(&self, user: &Principal) -> bool {
@@ -185,20 +205,12 @@ impl State {
 
     /// How many groups and sessions a change of roles may visit.
     pub(crate) fn enforcing_effort(&self, command: &Command) -> usize {
-        let user = match command {
-            Command::Access {
-                change: AccessChange::Grant { user, .. } | AccessChange::Revoke { user, .. },
-            } => Some(user.as_str()),
-            Command::Auth {
-                change:
-                    AuthChange::DeleteUser { name: user }
-                    | AuthChange::GrantRole { user, .. }
-                    | AuthChange::RevokeRole { user, .. },
-                ..
-            } => Some(user.as_str()),
-            Command::Auth { .. } => return 1,
-            _ => None,
-        };
+        let user = command.changed_user();
+        let keeps_roles = matches!(command, Command::Auth { change, .. }
+            if user.is_none() || matches!(change, AuthChange::ChangePassword { .. }));
+        if keeps_roles {
+            return 1;
+        }
         let sessions = self.nodes().filter_map(|it| self.session(it.session?));
         let concerned = sessions.filter(|it| user.is_none_or(|user| it.principal.as_str() == user));
         let disowned = match command {

@@ -307,7 +307,7 @@ impl State {
             return Err(cannot(number, Message::StageFinal { stage }));
         }
         for (at, step) in operation.steps.under_way() {
-            if matches!(step.phase, StepPhase::Ordered { .. }) {
+            if matches!(step.phase, StepPhase::Ordered { .. } | StepPhase::Returning) {
                 self.note_step(cx, number, at, StepEnd::Interrupted);
             }
         }

@@ -329,6 +329,10 @@ impl State {
         }
         let (id, shard) = self.find_reshardable(name)?;
         let set = &self.shards.sets[&shard.set];
+        // No agent would load the new half.
+        if self.has_planners() && set.spec.group.reserved_labels().next().is_some() {
+            return Err(cannot(name, Message::ManagedDatabase));
+        }
         let in_set = self.shards.shards.values().filter(|it| it.set == shard.set);
         within(Quantity::Shards, in_set.count() + 1, 1, SHARDS_MAX as usize)?;
         let middle = (shard.slots.from + shard.slots.to) / 2;

@@ -112,6 +112,59 @@ fn a_new_user_inherits_no_requests_or_approvals_of_a_removed_one() {
 }
 
 #[test]
+fn a_waiting_grant_does_not_bring_a_removed_user_back() {
+    let mut world = governed();
+    world.raise(3);
+    let rule = require(Action::ChangeAccess, 1);
+    world.change("ada", rule).unwrap();
+    let granted = waits(&world.change("ada", grant("otto", role(AccessRole::Admin, ""))));
+    let change = AuthChange::DeleteUser {
+        name: "otto".into(),
+    };
+    let caller = caller("ada", &world.state);
+    let removed = waits(&world.by("ada", Command::Auth { caller, change }));
+    world.approve("amy", removed).unwrap();
+    let gone = Rejection::UnknownChange { change: granted };
+    assert_eq!(world.approve("amy", granted), Err(gone));
+}
+
+#[test]
+fn two_requests_for_one_order_do_not_add_up_to_a_stronger_one() {
+    use quorate_types::{
+        OperationNumber, OperationOrder, OperationPlan, OperationStage, OperationStep,
+        StepCondition, StepPlace,
+    };
+    let operation = OperationNumber(1);
+    let order = OperationOrder::Resume;
+    for command in [
+        Command::Operations(crate::OperationCommand::Cancel(operation)),
+        Command::SteerOperation { operation, order },
+    ] {
+        let mut world = governed();
+        world.raise(3);
+        let steps = vec![OperationStep {
+            on: StepPlace::Node(node("n1")),
+            run: "note".into(),
+            arguments: Vec::new(),
+            after: StepCondition::Nothing,
+        }];
+        let plan = OperationPlan {
+            stages: vec![OperationStage {
+                steps,
+                ..OperationStage::default()
+            }],
+            ..OperationPlan::default()
+        };
+        world.by("otto", Command::StartOperation { plan }).unwrap();
+        world.change("ada", require(Action::Operate, 1)).unwrap();
+        let [first, change] = ["otto", "ada"].map(|by| waits(&world.by(by, command.clone())));
+        world.approve("amy", first).unwrap();
+        let gone = Rejection::UnknownChange { change };
+        assert_eq!(world.approve("amy", change), Err(gone));
+    }
+}
+
+#[test]
 fn the_record_tells_who_approved_a_change_and_who_overrode_it() {
     let mut world = governed();
     let record = AccessChange::Record { is_on: true };

@@ -306,6 +306,37 @@ fn the_audit_log_calls_a_step_done_only_once_its_node_is_back() {
 }
 
 #[test]
+fn a_key_that_ends_with_an_agents_lease_is_deleted_by_its_user_although_a_step_is_interrupted() {
+    use crate::AccessChange::{Record, RecordKeys};
+    use crate::kv::{KvOp, Put};
+    let mut store = Store::new();
+    let (prefix, is_on) = ("k".to_owned(), true);
+    for change in [Record { is_on }, RecordKeys { prefix, is_on }] {
+        store.world.apply(Command::Access { change }).unwrap();
+    }
+    store.start(plan(vec![vec![restart("n1")]]));
+    store.hand_over();
+    let (id, caller) = (store.order().0.id.0, None);
+    let op = KvOp::Put(Put {
+        key: "k".into(),
+        lease: id.cast_signed(),
+        ..Put::default()
+    });
+    store.world.apply(Command::Kv { caller, op }).unwrap();
+    store.world.plans = false;
+    let revoke = Command::RevokeLease { caller: None, id };
+    store.world.by("tester", revoke).unwrap();
+    let users = store.world.events.iter().filter_map(|event| match event {
+        crate::Event::Recorded { item, .. } => Some(quorate_record::Item::decode(item).unwrap().by),
+        _ => None,
+    });
+    assert_eq!(
+        Vec::from_iter(users.map(String::from)),
+        ["tester", "quorate"]
+    );
+}
+
+#[test]
 fn a_step_that_fails_too_often_pauses_the_operation_until_people_decide() {
     let mut store = Store::new();
     let mut two = plan(vec![vec![restart("n1"), restart("n2")]]);

@@ -143,6 +143,9 @@ pub(super) async fn show(
         .try_for_each(|it| print(context, it))?;
     if !newest.values().any(is_open) && context.format() == Format::Table {
         output::line(match about {
+            Some(Subject::Node(_)) if newest.is_empty() => {
+                "it led nothing then, or there was no such node (a database's are named like AGENT.SET)"
+            }
             Some(Subject::Node(_)) => "it led nothing then",
             Some(_) if newest.is_empty() => {
                 "nobody led it then, or there was no such group (a set's groups are named like SET/0000)"

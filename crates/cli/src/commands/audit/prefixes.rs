@@ -9,6 +9,7 @@ use quorate_types::NAME_BYTES_MAX;
 
 use super::Line;
 use super::query::{read_lines, turns_log};
+use crate::exit::{Code, Failure};
 use crate::output;
 
 /// A line that may begin or end the recording of the key.
@@ -96,4 +97,22 @@ pub(super) async fn note_gaps(
         );
     }
     Ok((since, !recorded.is_empty()))
+}
+
+/// Refuses to stop recording keys that a shorter prefix would go on recording.
+pub(super) async fn check_uncovered(client: &Client, prefix: &str) -> anyhow::Result<()> {
+    let recorded = super::query::summary(client).await?.key_prefixes;
+    let mut covering = recorded.iter().filter(|it| prefix.starts_with(it.as_str()));
+    match covering.next() {
+        Some(shorter) if recorded.iter().all(|it| it != prefix) => {
+            let message = format!("keys below {prefix:?} are recorded as part of {shorter:?}");
+            let hint = "turn that prefix off, and record narrower ones instead";
+            Err(Failure::new(Code::Conflict, message).with_hint(hint).into())
+        }
+        Some(shorter) if shorter != prefix => {
+            output::note(format!("note: {shorter:?} still covers these keys"));
+            Ok(())
+        }
+        _ => Ok(()),
+    }
 }
