@@ -47,4 +47,5 @@ pub use pace::{Estimate, Pace, VoterPace};
 pub use progress::{PeerProgress, PeerState};
 pub use quorate_types::Payload;
 pub use quorum::ShapeError;
+pub use transfer::Backlog;
 pub use witness::Laggard;

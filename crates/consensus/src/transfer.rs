@@ -26,11 +26,23 @@ pub(crate) struct Transfer {
     began_at: Time,
 }
 
+/// What a replica has left to apply of its log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Backlog {
+    /// Nothing.
+    #[default]
+    None,
+    /// Entries whose turn has not come. Any of them may take long.
+    Waiting,
+    /// It is applying an entry that may take long.
+    Busy,
+}
+
 /// Holds a transfer back while entries take long to apply, since a new leader serves nobody until
 /// it has applied them (protocol, section 1, large entries).
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Applying {
-    is_busy: bool,
+    backlog: Backlog,
     /// Who asked this replica to stand meanwhile, in which term, and where the log ended then.
     asked: Option<(ReplicaId, Term, LogPosition)>,
 }
@@ -161,11 +173,12 @@ impl<C: Payload> Consensus<C> {
             .map(|(peer, _)| *peer)
     }
 
-    /// Says whether an entry is being applied that may take long. Transfers wait for that, both at
-    /// the leader and at its target.
-    pub fn note_apply(&mut self, now: Time, is_busy: bool, out: &mut Vec<Output<C>>) {
-        let was_busy = std::mem::replace(&mut self.applying.is_busy, is_busy);
-        if is_busy || !was_busy || self.stopped {
+    /// Says what is left to apply. A leader tells the target of a transfer to stand only without a
+    /// backlog, and the target stands only once it is not busy.
+    pub fn note_apply(&mut self, now: Time, backlog: Backlog, out: &mut Vec<Output<C>>) {
+        let before = std::mem::replace(&mut self.applying.backlog, backlog);
+        let is_awaited = self.is_transferring() || self.applying.asked.is_some();
+        if !is_awaited || backlog == before || backlog == Backlog::Busy || self.stopped {
             return;
         }
         // A longer log shows that the leader has given up.
@@ -176,8 +189,11 @@ impl<C: Payload> Consensus<C> {
         }
         let window = self.window();
         if let Some(transfer) = self.leading.as_mut().and_then(|it| it.transfer.as_mut()) {
-            transfer.deadline = now + window + now.since(transfer.began_at).min(TARGET_WAIT_MAX);
-            transfer.quiet_until = now + window / 2;
+            if before == Backlog::Busy {
+                let waited = now.since(transfer.began_at);
+                transfer.deadline = now + window + waited.min(TARGET_WAIT_MAX);
+                transfer.quiet_until = now + window / 2;
+            }
             let to = transfer.to;
             self.on_target_matched(now, to, out);
         }
@@ -214,7 +230,7 @@ impl<C: Payload> Consensus<C> {
 
     /// Abandons a transfer whose target did not take over in time (thesis, section 3.10).
     pub(crate) fn expire_transfer(&mut self, now: Time) {
-        let (window, is_busy) = (self.window(), self.applying.is_busy);
+        let (window, is_busy) = (self.window(), self.applying.backlog == Backlog::Busy);
         let leading = self.leading.as_mut().expect("a leader leads");
         let Some(transfer) = leading.transfer.as_mut().filter(|it| now >= it.deadline) else {
             return;
@@ -243,7 +259,11 @@ impl<C: Payload> Consensus<C> {
             .progress
             .get(&peer)
             .is_some_and(|progress| progress.matched == last);
-        if transfer.to == peer && !transfer.is_told && has_all && !self.applying.is_busy {
+        if transfer.to == peer
+            && !transfer.is_told
+            && has_all
+            && self.applying.backlog == Backlog::None
+        {
             (transfer.is_told, transfer.quiet_until) = (true, now + window / 2);
             let term = self.hard_state.term;
             self.send(peer, Message::TimeoutNow { term }, out);
@@ -262,7 +282,7 @@ impl<C: Payload> Consensus<C> {
         let is_asked = term == self.hard_state.term
             && self.role == Role::Follower
             && self.leader == Some(from);
-        if is_asked && self.applying.is_busy {
+        if is_asked && self.applying.backlog == Backlog::Busy {
             self.applying.asked = Some((from, term, self.log.last()));
         } else if is_asked && self.may_stand() {
             self.campaign(now, out);

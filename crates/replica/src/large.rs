@@ -8,7 +8,7 @@
 //! servers compute at the same time although the leader announces the commit only when it is done.
 //! The result is used once that very entry is committed, and shown to nobody before.
 
-use quorate_consensus::{Body, Entry, LogPosition, Message, Output as Order};
+use quorate_consensus::{Backlog, Body, Entry, LogPosition, Message, Output as Order};
 use quorate_coord::{Envelope, Event, Outcome, State};
 use quorate_types::{LogIndex, Time};
 
@@ -96,6 +96,14 @@ impl Replica {
     pub(crate) fn is_applying_large(&self) -> bool {
         let ahead = self.applied.ahead.as_ref();
         self.applied.under_way.is_some() || ahead.is_some_and(|it| it.result.is_none())
+    }
+
+    pub(crate) fn backlog(&self) -> Backlog {
+        match self.applied.index < self.last_index() {
+            _ if self.is_applying_large() => Backlog::Busy,
+            true => Backlog::Waiting,
+            false => Backlog::None,
+        }
     }
 
     /// Has the next entry applied ahead if it is a large one. Looks at each entry once.

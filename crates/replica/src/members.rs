@@ -53,6 +53,16 @@ impl Replica {
             self.pending.answer(origin, response, out);
             return;
         }
+        let is_own_removal = matches!(change,
+            MemberChange::Remove { id } | MemberChange::Replace { old: id, .. } if *id == self.id());
+        if is_own_removal
+            && self.is_applying_large()
+            && self.consensus.plan_members(now, change).is_ok()
+        {
+            // A removed leader leaves at once, while a transfer waits for the entry. The change is
+            // then refused, and its caller asks the successor.
+            let _ = self.consensus.transfer(now, None, orders);
+        }
         match self.consensus.change_members(now, change, orders) {
             Ok((_, next)) => {
                 // A joint configuration is followed by the final one.

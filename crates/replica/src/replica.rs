@@ -193,7 +193,7 @@ impl Replica {
         self.settle(now, orders, out);
         self.apply_ahead(out);
         let mut orders = Vec::new();
-        (self.consensus).note_apply(now, self.is_applying_large(), &mut orders);
+        (self.consensus).note_apply(now, self.backlog(), &mut orders);
         if !orders.is_empty() {
             self.settle(now, orders, out);
         }

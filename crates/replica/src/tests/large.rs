@@ -239,6 +239,44 @@ fn a_late_keep_alive_is_answered_while_the_target_of_a_handover_still_applies() 
 }
 
 #[test]
+fn a_handover_waits_for_a_large_entry_behind_one_that_is_not_committed() {
+    let mut cluster = Cluster::of(5);
+    cluster.run(ms(1_000));
+    let (old, to) = (cluster.leader(), cluster.follower());
+    let far = (1..=5).map(ReplicaId).filter(|it| ![old, to].contains(it));
+    cluster.slow_down(old);
+    cluster.paused.extend(far);
+    cluster.create(old, "few/", 1);
+    cluster.create(old, "many/", 101);
+    cluster.call(old, Request::TransferLeader { to: Some(to) });
+    cluster.run(ms(1));
+    assert_eq!(cluster.replicas[&to].term(), cluster.replicas[&old].term());
+    assert_eq!(cluster.leader(), old);
+}
+
+#[test]
+fn a_leader_that_applies_a_large_entry_hands_over_before_it_is_removed() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let ((_, session), old) = (cluster.lead("g", "n1"), cluster.leader());
+    cluster.slow_down(old);
+    cluster.create(old, "many/", 101);
+    cluster.run(ms(10));
+    let remove = Request::ChangeMembers {
+        change: Box::new(quorate_consensus::MemberChange::Remove { id: old }),
+        dry_run: false,
+    };
+    let refused = Response::Refused(Refusal::NotLeader { leader: None });
+    assert_eq!(cluster.ask(old, remove.clone()), refused);
+    assert!(cluster.is_kept_alive(old, session, 1));
+    cluster.finish(old);
+    cluster.run(ms(100));
+    let new = cluster.leader();
+    assert_ne!(new, old);
+    assert!(matches!(cluster.ask(new, remove), Response::Members(_)));
+}
+
+#[test]
 fn a_revocation_stops_keep_alives_only_once_it_has_taken_effect() {
     let mut cluster = Cluster::of(3);
     cluster.run(ms(1_000));
