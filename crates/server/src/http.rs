@@ -29,7 +29,6 @@ use axum::{Extension, Json, Router};
 use futures_util::FutureExt;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
-use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use quorate_types::{Action, GroupName, Principal};
 use quorate_wire::PolledLast;
 use quorate_wire::api::{ApiError, Phase};
@@ -39,6 +38,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::codegen::Service as _;
 
@@ -63,6 +63,8 @@ const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPTS_TOGETHER: u64 = 16;
 /// Least time between two warnings of one kind.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+/// A younger connection is not sent away: without a quorum, clients would reconnect all the time.
+const SEND_AWAY_AGE: Duration = Duration::from_secs(2);
 
 pub(crate) struct ClientListener {
     pub(crate) listener: TcpListener,
@@ -89,6 +91,9 @@ struct Service {
     routes: Arc<Routes>,
     meter: Arc<Meter>,
     slot: Arc<Slot>,
+    accepted_at: Instant,
+    /// Lets the calls under way finish, and has the client connect anew for further ones.
+    send_away: CancellationToken,
 }
 
 impl hyper::service::Service<Request<Incoming>> for Service {
@@ -99,6 +104,12 @@ impl hyper::service::Service<Request<Incoming>> for Service {
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
+        // Behind a load balancer, only a new connection reaches another server.
+        if (routes.gate.as_ref()).is_some_and(|it| it.strands_leases(request.uri().path()))
+            && self.accepted_at.elapsed() >= SEND_AWAY_AGE
+        {
+            self.send_away.cancel();
+        }
         let header = request.headers().get("grpc-timeout");
         let origin = Origin {
             address: self.address,
@@ -159,21 +170,22 @@ impl Clients {
 
 /// Accepts clients until `left`, then finishes the calls under way.
 async fn accept_until(parts: ClientListener, left: oneshot::Receiver<()>) {
-    let graceful = GracefulShutdown::new();
+    let leaving = CancellationToken::new();
     let mut connections = JoinSet::new();
     let pacer = Pacer::new(tokio::runtime::Handle::current().metrics().num_workers());
     let _pacing = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&pacer).run()));
     tokio::select! {
-        () = accept_forever(parts, &pacer, &graceful, &mut connections) => {}
+        () = accept_forever(parts, &pacer, &leaving, &mut connections) => {}
         _ = left => {}
     }
-    graceful.shutdown().await;
+    leaving.cancel();
+    while connections.join_next().await.is_some() {}
 }
 
 async fn accept_forever(
     parts: ClientListener,
     pacer: &Arc<Pacer>,
-    graceful: &GracefulShutdown,
+    leaving: &CancellationToken,
     connections: &mut JoinSet<()>,
 ) {
     let ClientListener {
@@ -212,12 +224,12 @@ async fn accept_forever(
         let (place, slot) = slots.take(accepted).await;
         let tls = tls.as_ref().map(|port| port.acceptor());
         let (routes, metrics) = (Arc::clone(&routes), Arc::clone(&metrics));
-        let (watcher, closed) = (graceful.watcher(), Arc::clone(&closed));
+        let (send_away, closed) = (leaving.child_token(), Arc::clone(&closed));
         let pacer = Arc::clone(pacer);
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
             let evicted = slot.evicted.clone();
-            let serving = serve(stream, (place, slot), tls, routes, &pacer, watcher);
+            let serving = serve(stream, (place, slot), tls, routes, &pacer, send_away);
             if let Some(Err(error)) = evicted.run_until_cancelled(Box::pin(serving)).await {
                 metrics.http_garbage.increment(1);
                 let is_limit = limits::is_exceeded(error.as_ref());
@@ -257,7 +269,7 @@ async fn serve(
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
     pacer: &Arc<Pacer>,
-    watcher: Watcher,
+    send_away: CancellationToken,
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
     let address = stream.peer_addr().ok();
@@ -267,45 +279,41 @@ async fn serve(
         meter: Meter::new(Arc::clone(&routes.admission), pacer),
         slot,
         routes,
+        accepted_at: Instant::now(),
+        send_away,
     };
     match tls {
         Some(tls) => {
             let handshake = Paced::new(pacer.lane()).run(tls.accept(stream));
             let stream = timeout(FIRST_BYTE_TIMEOUT, handshake).await??;
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(
-                Socket::new(stream, pacer, place),
-                service(principal),
-                watcher,
-            )
-            .await
+            serve_http(Socket::new(stream, pacer, place), service(principal)).await
         }
         None => {
             if timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut [0])).await?? == 0 {
                 return Ok(());
             }
             let principal = crate::tls::anonymous();
-            serve_http(
-                Socket::new(stream, pacer, place),
-                service(principal),
-                watcher,
-            )
-            .await
+            serve_http(Socket::new(stream, pacer, place), service(principal)).await
         }
     }
 }
 
-async fn serve_http<S>(
-    socket: Socket<S>,
-    service: Service,
-    watcher: Watcher,
-) -> Result<(), BoxError>
+async fn serve_http<S>(socket: Socket<S>, service: Service) -> Result<(), BoxError>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let builder = limits::builder();
+    let (builder, send_away) = (limits::builder(), service.send_away.clone());
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket), service);
-    PolledLast::new(watcher.watch(connection)).await
+    let serving = async {
+        let mut connection = std::pin::pin!(connection);
+        if let Some(ended) = send_away.run_until_cancelled(connection.as_mut()).await {
+            return ended;
+        }
+        connection.as_mut().graceful_shutdown();
+        connection.await
+    };
+    PolledLast::new(serving).await
 }
 
 /// All routes of the client port.

@@ -14,7 +14,7 @@ use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
-use crate::contact::{Contact, NO_LEADER_TIME};
+use crate::contact::{Contact, LEASE_PATIENCE, NO_LEADER_TIME};
 use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
@@ -50,6 +50,11 @@ impl Gate {
     /// Whether [`call`](Self::call) serves this path.
     pub(crate) fn serves(path: &str) -> bool {
         path.starts_with(KV) || path.starts_with(LEASE)
+    }
+
+    /// Whether this is a call on which leases depend, at a server that is cut off.
+    pub(crate) fn strands_leases(&self, path: &str) -> bool {
+        BEFORE_KEEP_ALIVES.contains(&path) && self.etcd.api.contact.check(LEASE_PATIENCE).is_err()
     }
 
     /// Serves a call about keys or leases. The router would take a tenth of its time.

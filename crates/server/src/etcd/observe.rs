@@ -86,7 +86,8 @@ impl Observer {
             let done = work(&mut self.leaders, api.publisher.version().state.kv());
             return done.map_err(|error| errors::of_kv(&error));
         }
-        let seat = api.calls.admission.admit_catch_up(&self.user).await;
+        let seat = api.calls.admission.admit_read(&self.user).await;
+        let seat = seat.map_err(errors::of_refusal)?;
         let (version, mut leaders) = (api.publisher.version(), self.leaders.clone());
         let updated = self.etcd.build_aside(Some(seat), move || {
             work(&mut leaders, version.state.kv()).map_err(|error| errors::of_kv(&error))?;
