@@ -261,7 +261,7 @@ pub enum Rejection {
     },
     /// Nobody would be left who can certainly administer the cluster.
     #[error(
-        "this would lock everybody out: no administrator has a password, and the caller is none"
+        "this would lock everybody out: `root` must stay an administrator, and one must have a password or be the caller"
     )]
     NoAdmin,
     /// Access control asks for approvals, so the change waits for them. The one refusal that has an

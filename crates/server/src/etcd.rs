@@ -169,8 +169,14 @@ impl Etcd {
             Command::GrantLease { .. } => 100,
             _ => 1_000,
         });
+        let principal = match command {
+            // Its owner would be this user, even before access control.
+            Command::GrantLease { .. } => caller.principal.clone(),
+            // The token's user, even if access control is off, or this server does not know better.
+            _ => caller.sharer(),
+        };
         let proposal = self.api.proposal(
-            caller.principal.clone(),
+            principal,
             TraceId::default(),
             RequestKey::Unkeyed,
             api::CONTRACT,

@@ -24,10 +24,17 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
-/// Quotes a name with spaces or punctuation, so that it cannot imitate the text around it.
+/// Quotes a name with spaces, punctuation or invisible characters, so that it cannot imitate
+/// another, or the text around it.
 #[must_use]
 pub fn word(name: &str) -> String {
-    match name.contains(|it: char| it.is_whitespace() || "\"(),".contains(it)) {
+    let is_invisible = |it| {
+        matches!(
+            it,
+            '\u{ad}' | '\u{200b}' | '\u{2060}'..='\u{2064}' | '\u{feff}'
+        )
+    };
+    match name.contains(|it: char| it.is_whitespace() || is_invisible(it) || "\"(),".contains(it)) {
         true => format!("{name:?}"),
         false => name.to_owned(),
     }

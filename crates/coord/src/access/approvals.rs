@@ -253,7 +253,7 @@ impl State {
     /// Executes a command ahead of those that wait, and drops the ones whose effect that changes.
     fn execute_first(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
         let reply = self.execute(cx, term, envelope)?;
-        if let Some(steered) = Steered::by(&envelope.command) {
+        if let Some(steered) = Steered::moved_on_by(&envelope.command) {
             self.drop_waiting_orders(steered);
         }
         Ok(reply)

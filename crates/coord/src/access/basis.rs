@@ -38,16 +38,24 @@ pub(crate) enum Steered<'a> {
 }
 
 impl<'a> Steered<'a> {
-    pub(super) fn by(command: &'a Command) -> Option<Self> {
+    /// What a command changes for other orders. Leaving steps out changes the meaning of none.
+    pub(super) fn moved_on_by(command: &'a Command) -> Option<Self> {
         match command {
             Command::SteerOperation {
                 order: OperationOrder::Skip(_),
                 ..
-            } => None,
-            Command::SteerOperation { operation, .. }
-            | Command::Operations(OperationCommand::Cancel(operation)) => {
-                Some(Self::Operation(*operation))
             }
+            | Command::Operations(OperationCommand::Exclude(..)) => None,
+            _ => Self::by(command),
+        }
+    }
+
+    pub(super) fn by(command: &'a Command) -> Option<Self> {
+        match command {
+            Command::SteerOperation { operation, .. }
+            | Command::Operations(
+                OperationCommand::Cancel(operation) | OperationCommand::Exclude(operation, _),
+            ) => Some(Self::Operation(*operation)),
             Command::SteerShards {
                 order: ShardOrder::Split { shard } | ShardOrder::Merge { shard },
             } => Some(Self::Set(shard.as_str().rsplit_once('/')?.0)),

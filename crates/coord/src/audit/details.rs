@@ -20,9 +20,6 @@ use crate::state::State;
 /// Keeps an item of the audit log within one message, beside its subjects.
 const DETAIL_BYTES_MAX: usize = 256 * 1024;
 
-/// How many keys are named of those that end with a session or a lease.
-const LEASE_KEYS_SHOWN: usize = 10;
-
 fn size_bytes(field: &Field) -> usize {
     32 + field.name.len() + field.old.as_ref().map_or(0, String::len) + field.new.len()
 }
@@ -241,9 +238,9 @@ impl State {
         });
         let agents = self.agents().filter(|(_, it)| it.session == id);
         let agents = agents.map(|(name, _)| Field::new("agent", name));
-        let keys = self.kv.lease_keys(id.0).take(LEASE_KEYS_SHOWN);
-        let keys = Vec::from_iter(keys.map(|it| it.escape_ascii().to_string()));
-        let keys = (!keys.is_empty()).then(|| Field::new("first_keys", &keys));
+        // Not their names, which readers of the audit log may have no right to.
+        let has_keys = self.kv.lease_keys(id.0).next().is_some();
+        let keys = has_keys.then(|| Field::new("has_keys", &true));
         let all = fields.into_iter().flatten();
         all.chain(agents).chain(keys).collect()
     }

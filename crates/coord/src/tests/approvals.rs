@@ -129,16 +129,20 @@ fn a_waiting_grant_does_not_bring_a_removed_user_back() {
 }
 
 #[test]
-fn two_requests_for_one_order_do_not_add_up_to_a_stronger_one() {
+fn an_order_about_an_operation_drops_those_whose_effect_it_changes() {
     use quorate_types::{
         OperationNumber, OperationOrder, OperationPlan, OperationStage, OperationStep,
         StepCondition, StepPlace,
     };
     let operation = OperationNumber(1);
-    let order = OperationOrder::Resume;
-    for command in [
-        Command::Operations(crate::OperationCommand::Cancel(operation)),
-        Command::SteerOperation { operation, order },
+    let steer = |order| Command::SteerOperation { operation, order };
+    let cancel = Command::Operations(crate::OperationCommand::Cancel(operation));
+    let exclude = Command::Operations(crate::OperationCommand::Exclude(operation, node("n1")));
+    for (made, spare) in [
+        (cancel.clone(), cancel),
+        (steer(OperationOrder::Resume), steer(OperationOrder::Resume)),
+        (steer(OperationOrder::Abort), steer(OperationOrder::Skip(0))),
+        (steer(OperationOrder::Abort), exclude),
     ] {
         let mut world = governed();
         world.raise(3);
@@ -157,7 +161,8 @@ fn two_requests_for_one_order_do_not_add_up_to_a_stronger_one() {
         };
         world.by("otto", Command::StartOperation { plan }).unwrap();
         world.change("ada", require(Action::Operate, 1)).unwrap();
-        let [first, change] = ["otto", "ada"].map(|by| waits(&world.by(by, command.clone())));
+        let first = waits(&world.by("otto", made));
+        let change = waits(&world.by("ada", spare));
         world.approve("amy", first).unwrap();
         let gone = Rejection::UnknownChange { change };
         assert_eq!(world.approve("amy", change), Err(gone));

@@ -247,7 +247,11 @@ impl Kv for Etcd {
         request: Request<pb::CompactionRequest>,
     ) -> Result<Response<pb::CompactionResponse>, Status> {
         let caller = self.caller(&request)?;
-        self.check_admin(&caller)?;
+        match caller.user {
+            Some(_) => self.confirm_admin(&caller).await?,
+            // If authentication is on by now, applying refuses a call without a user.
+            None => self.check_admin(&caller)?,
+        }
         let pb::CompactionRequest { revision, physical } = request.into_inner();
         let command = Command::CompactKv {
             caller: caller.user.clone(),

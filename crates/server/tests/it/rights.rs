@@ -128,3 +128,33 @@ async fn leases_are_listed_for_those_who_may_read_all_their_keys() {
     check(list(&nobody).await, NOBODY);
     assert_eq!(list(&root).await.unwrap(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_audit_log_names_the_user_of_a_token_even_without_access_control() {
+    use quorate_wire::api::{AccessChange, ChangeAccess, ReadRecord};
+    let cluster = start(1).await;
+    let (client, timeout) = (cluster.client(0).await, std::time::Duration::from_secs(30));
+    let record = ChangeAccess {
+        mutation: crate::support::mutation(),
+        change: AccessChange::Record(true),
+    };
+    client.change_access(record, timeout).await.unwrap();
+    let root = set_up(&User::nobody(&cluster, 0).await).await;
+    let raise = root.request(pb::AlarmRequest {
+        action: pb::alarm_request::AlarmAction::Activate.into(),
+        alarm: pb::AlarmType::Nospace.into(),
+        ..Default::default()
+    });
+    let mut maintenance = MaintenanceClient::new(root.channel.clone());
+    maintenance.alarm(raise).await.unwrap();
+    let read = ReadRecord {
+        from: 0,
+        items_max: 100,
+        freshness: Default::default(),
+        about: Some(quorate_record::Subject::User("root".into())),
+    };
+    let page = client.read_record(read, timeout).await.unwrap();
+    let last = quorate_record::Item::decode(&page.items.last().unwrap().1).unwrap();
+    assert!(format!("{last:?}").contains("alarm"), "{last:?}");
+    assert_eq!(last.by.as_str(), "root");
+}
