@@ -198,6 +198,20 @@ impl<W: Clone> KvWatches<W> {
         }
     }
 
+    /// Like [`close`](Self::close), but removes at most `watches_max` watches. Call it again until
+    /// it returns true.
+    pub fn close_in_part(&mut self, id: KvStreamId, watches_max: usize) -> bool {
+        let watches = &self.stream(id).watches;
+        if watches.len() <= watches_max {
+            self.close(id);
+            return true;
+        }
+        for key in Vec::from_iter(watches.values().take(watches_max).copied()) {
+            self.remove(key);
+        }
+        false
+    }
+
     fn stream(&mut self, id: KvStreamId) -> &mut Stream<W> {
         self.streams
             .get_mut(&id)

@@ -679,7 +679,12 @@ fn run(seed: u64) -> (usize, usize) {
                 let stream = *client.stream.get_or_insert_with(|| hub.open(7));
                 match random.below(8) {
                     0 => {
-                        hub.close(stream);
+                        let mut before = hub.stats().watches;
+                        while !hub.close_in_part(stream, 1) {
+                            hub.check_invariants();
+                            assert_eq!(hub.stats().watches, before - 1);
+                            before -= 1;
+                        }
                         let (events, compacted) = (client.events, client.compacted);
                         *client = Client {
                             events,

@@ -23,6 +23,9 @@ use crate::publish::Publisher;
 /// After a piece that took this long, dispatching leaves the thread to others for as long.
 const LONG_PIECE: Duration = Duration::from_millis(10);
 
+/// A closed stream's watches are removed this many at a time, since keep-alives wait meanwhile.
+const CLOSED_TOGETHER: usize = 64;
+
 type Watches = KvWatches<Arc<Notify>>;
 
 pub(crate) struct KvHub {
@@ -203,7 +206,19 @@ impl KvStream {
 
 impl Drop for KvStream {
     fn drop(&mut self) {
-        self.hub.lock().close(self.id);
+        if self.hub.lock().close_in_part(self.id, CLOSED_TOGETHER) {
+            return;
+        }
+        // Without a runtime, the server has stopped.
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else {
+            return;
+        };
+        let (hub, id) = (Arc::clone(&self.hub), self.id);
+        runtime.spawn(async move {
+            while !hub.lock().close_in_part(id, CLOSED_TOGETHER) {
+                yield_to_ready().await;
+            }
+        });
     }
 }
 
