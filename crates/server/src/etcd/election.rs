@@ -29,7 +29,12 @@ impl Election for Etcd {
     ) -> Result<Response<election::CampaignResponse>, Status> {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
-        self.check_quota(&caller, request.value.len()).await?;
+        let put = KvOp::Put(Put {
+            key: prefix(&request.name),
+            ..Put::default()
+        });
+        self.check_quota(&caller, Some(&put), request.value.len())
+            .await?;
         let stand = Stand {
             name: &request.name,
             lease: request.lease,
@@ -55,7 +60,6 @@ impl Election for Etcd {
         let caller = self.caller(&request)?;
         let election::ProclaimRequest { leader, value } = request.into_inner();
         let leader = named(leader)?;
-        self.check_quota(&caller, value.len()).await?;
         let key = Blob::from(&*leader.key);
         let op = KvOp::Txn(Txn {
             compare: vec![created_at(&key, leader.rev)],
@@ -69,6 +73,7 @@ impl Election for Etcd {
             })],
             failure: Vec::new(),
         });
+        self.check_quota(&caller, Some(&op), value.len()).await?;
         let (revision, reply) = self.recipe(&caller, op).await?;
         match reply {
             KvOpReply::Txn(TxnReply {

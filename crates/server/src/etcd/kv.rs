@@ -167,11 +167,11 @@ impl Kv for Etcd {
     ) -> Result<Response<pb::PutResponse>, Status> {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
-        let cost = super::quota::of_put(&request, self.api.publisher.version().state.kv());
-        self.check_quota(&caller, cost).await?;
         let op = KvOp::Put(convert::put(&request));
         checked(kv::check(&op, TXN_OPS_MAX))?;
         check_size(&request)?;
+        let cost = super::quota::of_put(&request, self.api.publisher.version().state.kv());
+        self.check_quota(&caller, Some(&op), cost).await?;
         let reserved = self.reserve(&caller, &op).await?;
         let (revision, reply) = self.execute(&caller, op).await?;
         if !matches!(reply, KvOpReply::Put { .. }) {
@@ -216,8 +216,6 @@ impl Kv for Etcd {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
         Meter::count_entries(entries(&request)).map_err(errors::of_refusal)?;
-        let cost = super::quota::of_txn(&request, self.api.publisher.version().state.kv());
-        self.check_quota(&caller, cost).await?;
         check_counts(&request, TXN_OPS_MAX)?;
         let op = KvOp::Txn(convert::txn(&request)?);
         super::reservation::check_pairs(&op)?;
@@ -227,6 +225,8 @@ impl Kv for Etcd {
             return self.read_txn(&caller, serializable, op).await;
         }
         check_size(&request)?;
+        let cost = super::quota::of_txn(&request, self.api.publisher.version().state.kv());
+        self.check_quota(&caller, Some(&op), cost).await?;
         if super::restore::enters_queue(&op) {
             self.await_old_holders().await;
         }

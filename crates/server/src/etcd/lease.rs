@@ -173,10 +173,11 @@ impl Lease for Etcd {
             caller.principal = crate::tls::anonymous();
         }
         let pb::LeaseGrantRequest { ttl, id } = request.into_inner();
-        self.check_quota(&caller, super::quota::OF_LEASE).await?;
         if ttl > TTL_SECONDS_MAX {
             return Err(errors::of_kv(&KvError::TtlTooLarge));
         }
+        self.check_quota(&caller, None, super::quota::OF_LEASE)
+            .await?;
         let granted = if id == 0 {
             self.grant_any(&caller, ttl).await?
         } else {

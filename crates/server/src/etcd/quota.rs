@@ -1,12 +1,13 @@
 //! The key space's quota. A write that would exceed it is refused, and raises the alarm that makes
 //! every server refuse.
 
-use quorate_coord::kv::{KvError, KvStore};
+use quorate_coord::kv::{KvError, KvOp, KvStore};
 use quorate_coord::{AlarmAction, AlarmKind, Command};
 use quorate_wire::etcd::etcdserverpb as pb;
 use tokio::sync::Mutex;
 use tonic::Status;
 
+use super::kv::check_rights;
 use super::{Caller, Etcd, REACH_TIMEOUT, errors};
 
 /// Most bytes that a key takes beside its name and value.
@@ -54,7 +55,15 @@ impl Etcd {
     /// Refuses a write that would exceed the quota. Servers may have different quotas, so this is
     /// checked here and not when the command is applied. The alarm is raised before the refusal is
     /// returned, so that the caller finds it.
-    pub(super) async fn check_quota(&self, caller: &Caller, cost: usize) -> Result<(), Status> {
+    ///
+    /// The alarm stops everybody's writes, so only a caller with the right to `op` raises it. Check
+    /// before that `op` is valid. `None` stands for the grant of a lease.
+    pub(super) async fn check_quota(
+        &self,
+        caller: &Caller,
+        op: Option<&KvOp>,
+        cost: usize,
+    ) -> Result<(), Status> {
         let Some(max) = self.quota.bytes_max else {
             return Ok(());
         };
@@ -62,12 +71,16 @@ impl Etcd {
         if cost == 0 || found + cost as u64 <= max {
             return Ok(());
         }
+        match op {
+            Some(op) => check_rights(&self.api.publisher.version().state, caller, op)?,
+            None => self.check_known(caller)?,
+        }
         // The call is refused even if raising the alarm takes too long.
-        let _ = tokio::time::timeout(REACH_TIMEOUT, self.raise_no_space(caller, found)).await;
+        let _ = tokio::time::timeout(REACH_TIMEOUT, self.raise_no_space(found)).await;
         Err(errors::of_kv(&KvError::NoSpace { found }))
     }
 
-    async fn raise_no_space(&self, caller: &Caller, found: u64) {
+    async fn raise_no_space(&self, found: u64) {
         let _turn = self.quota.raising.lock().await;
         let version = self.api.publisher.version();
         if version.state.is_alarmed(AlarmKind::NoSpace) {
@@ -79,8 +92,8 @@ impl Etcd {
             member: self.api.own,
             kind: AlarmKind::NoSpace,
         };
-        if let Err(error) = self.apply(caller, command).await {
-            tracing::warn!(%error, "could not raise the alarm NOSPACE; the next refused write tries again");
+        if !self.api.propose_own(command).await {
+            tracing::warn!("could not raise the alarm NOSPACE; the next refused write tries again");
         }
     }
 }

@@ -133,6 +133,9 @@ async fn leases_are_listed_for_those_who_may_read_all_their_keys() {
 async fn the_audit_log_names_the_user_of_a_token_even_without_access_control() {
     use quorate_wire::api::{AccessChange, ChangeAccess, ReadRecord};
     let cluster = start(1).await;
+    // Reading the log takes a signed checkpoint.
+    let has_key = || (!cluster.server(0).state().member_keys().is_empty()).then_some(());
+    crate::support::eventually("the server's key is known", has_key).await;
     let (client, timeout) = (cluster.client(0).await, std::time::Duration::from_secs(30));
     let record = ChangeAccess {
         mutation: crate::support::mutation(),
@@ -157,4 +160,33 @@ async fn the_audit_log_names_the_user_of_a_token_even_without_access_control() {
     let last = quorate_record::Item::decode(&page.items.last().unwrap().1).unwrap();
     assert!(format!("{last:?}").contains("alarm"), "{last:?}");
     assert_eq!(last.by.as_str(), "root");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_valid_write_with_the_right_to_its_keys_raises_the_alarm() {
+    let cluster = crate::support::Cluster::start_with(1, |config| {
+        config.key_space.bcrypt_cost = 4;
+        config.key_space.quota_bytes = Some(1 << 20);
+    })
+    .await;
+    cluster.leader().await;
+    let nobody = User::nobody(&cluster, 0).await;
+    set_up(&nobody).await;
+    let app = nobody.log_in("app", "apppw").await.unwrap();
+    let is_alarmed = || (cluster.server(0).state()).is_alarmed(quorate_coord::AlarmKind::NoSpace);
+    let large = |key: &str| pb::PutRequest {
+        key: key.as_bytes().to_vec().into(),
+        value: vec![0; 1 << 20].into(),
+        ..Default::default()
+    };
+    for (user, key, raises) in [
+        (&nobody, "k", false),
+        (&app, "a", false),
+        (&app, "", false),
+        (&app, "k", true),
+    ] {
+        let mut kv = KvClient::new(user.channel.clone());
+        kv.put(user.request(large(key))).await.unwrap_err();
+        assert_eq!(is_alarmed(), raises, "{key:?}");
+    }
 }
