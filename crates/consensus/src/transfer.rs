@@ -10,7 +10,7 @@ use crate::{Consensus, LogPosition, Message, Output, Payload, ProposeError, Role
 
 /// The longest time that a transfer waits for the leader to apply its log.
 const OWN_WAIT_MAX: Duration = Duration::from_secs(30);
-/// The target may be slower, so it gets as long again, but at most this.
+/// The longest extra time that the target gets to apply the same entries.
 const TARGET_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A transfer under way. Proposals are refused while the target catches up.
@@ -173,8 +173,8 @@ impl<C: Payload> Consensus<C> {
             .map(|(peer, _)| *peer)
     }
 
-    /// Says what is left to apply. A leader tells the target of a transfer to stand only without a
-    /// backlog, and the target stands only once it is not busy.
+    /// Reports what this replica has yet to apply; call it after each step. A leader sends
+    /// `TimeoutNow` only at [`Backlog::None`]. Its target delays its election while it is busy.
     pub fn note_apply(&mut self, now: Time, backlog: Backlog, out: &mut Vec<Output<C>>) {
         let before = std::mem::replace(&mut self.applying.backlog, backlog);
         let is_awaited = self.is_transferring() || self.applying.asked.is_some();

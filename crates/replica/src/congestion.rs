@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use quorate_types::{LogIndex, Time};
 
-/// A smaller backlog waits for a disk or an absent server, not for bandwidth.
+/// Uncommitted bytes from which a slow commit counts as congestion. With fewer, the cause is a slow
+/// disk or an absent server.
 const BACKLOG_BYTES: usize = 128 << 10;
 const COMMIT_SLOW: Duration = Duration::from_millis(100);
-/// Bridges the pauses between the large requests of one flood.
+/// How long the log counts as congested after a slow commit, to cover the pauses within a flood.
 const REMEMBERED: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]

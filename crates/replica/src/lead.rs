@@ -576,7 +576,7 @@ impl Replica {
             .iter()
             .map(|envelope| match envelope.command {
                 Command::CloseSession { session } => vec![session],
-                // Also a revocation: it may be denied (protocol, section 2).
+                // Revocations may be denied, so they count only once applied (protocol, section 2).
                 _ => Vec::new(),
             })
             .collect();

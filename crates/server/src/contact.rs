@@ -24,8 +24,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A watch begins anew with a snapshot, so it leaves a lagging server only after this long.
 pub(crate) const WATCH_LAG_MAX: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// Calls on which leases depend bear this much lag, or time without a leader. Elections are
-/// shorter, and etcd's Go client needs as long to try another server.
+/// Keep-alives and logins are refused after this much lag, or time without a leader. It outlasts a
+/// normal election, and equals the pause of etcd's Go client before it tries another server.
 pub(crate) const LEASE_PATIENCE: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug, Default)]

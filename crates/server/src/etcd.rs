@@ -165,14 +165,14 @@ impl Etcd {
 
     async fn apply_once(&self, caller: &Caller, command: Command) -> Result<Outcome, Status> {
         let lag_max = Duration::from_millis(match command {
-            // Its TTL runs meanwhile.
+            // The new lease's TTL is already running, so answer soon.
             Command::GrantLease { .. } => 100,
             _ => 1_000,
         });
         let principal = match command {
-            // Its owner would be this user, even before access control.
+            // The principal becomes the lease's owner. Without access control it stays ownerless.
             Command::GrantLease { .. } => caller.principal.clone(),
-            // The token's user, even if access control is off, or this server does not know better.
+            // Name the token's user, even if access control is off, or not yet on at this server.
             _ => caller.sharer(),
         };
         let proposal = self.api.proposal(

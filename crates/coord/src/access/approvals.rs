@@ -259,7 +259,7 @@ impl State {
         Ok(reply)
     }
 
-    /// Drops the waiting orders about something that has moved on.
+    /// Drops the orders about an operation or a set that wait for approvals.
     pub(crate) fn drop_waiting_orders(&mut self, steered: Steered<'_>) {
         if self.has_planners() && !self.access.approvals.waiting.is_empty() {
             let waiting = &mut Arc::make_mut(&mut self.access.approvals).waiting;

@@ -38,7 +38,8 @@ pub(crate) enum Steered<'a> {
 }
 
 impl<'a> Steered<'a> {
-    /// What a command changes for other orders. Leaving steps out changes the meaning of none.
+    /// The operation or set whose waiting orders this command makes outdated. Skipping a step or
+    /// excluding a node outdates none.
     pub(super) fn moved_on_by(command: &'a Command) -> Option<Self> {
         match command {
             Command::SteerOperation {

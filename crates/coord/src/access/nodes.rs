@@ -53,8 +53,8 @@ impl State {
                 .is_err()
     }
 
-    /// Whether a session's role lets it win a group. An ownerless one is still polled, since it may
-    /// have the newest data.
+    /// Whether a session may be elected in a group. One from before access control may not until a
+    /// user adopts it. Polls still ask it, since it may have the newest data.
     pub(crate) fn may_win(&self, session: &Session, group: &GroupName) -> bool {
         !self.access.is_on
             || self.may_serve(&session.principal, group.as_str())

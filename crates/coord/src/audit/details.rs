@@ -238,7 +238,7 @@ impl State {
         });
         let agents = self.agents().filter(|(_, it)| it.session == id);
         let agents = agents.map(|(name, _)| Field::new("agent", name));
-        // Not their names, which readers of the audit log may have no right to.
+        // Leave out the keys' names: readers of the audit log may lack the right to see them.
         let has_keys = self.kv.lease_keys(id.0).next().is_some();
         let keys = has_keys.then(|| Field::new("has_keys", &true));
         let all = fields.into_iter().flatten();

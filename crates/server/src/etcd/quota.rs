@@ -56,8 +56,8 @@ impl Etcd {
     /// checked here and not when the command is applied. The alarm is raised before the refusal is
     /// returned, so that the caller finds it.
     ///
-    /// The alarm stops everybody's writes, so only a caller with the right to `op` raises it. Check
-    /// before that `op` is valid. `None` stands for the grant of a lease.
+    /// The alarm stops everybody's writes, so only a caller with the right to `op` raises it. Call
+    /// this only with a validated `op`, or with `None` for the grant of a lease.
     pub(super) async fn check_quota(
         &self,
         caller: &Caller,

@@ -180,7 +180,7 @@ pub(crate) struct Introduction {
     pub(crate) data_dir: SharedDataDir,
     /// The disks seen since the start, so that the file is read and written once per peer.
     pub(crate) disks: Mutex<BTreeMap<ReplicaId, u64>>,
-    /// The names in the certificate that each peer has shown last.
+    /// The names in each peer's most recent certificate.
     pub(crate) certificates: Mutex<BTreeMap<ReplicaId, Names>>,
 }
 

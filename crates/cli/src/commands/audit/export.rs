@@ -142,7 +142,7 @@ pub(super) fn extent(from: u64, size: u64) -> String {
 }
 
 /// The first line of the export or proof that a file holds; `None` if it is missing or empty.
-/// Refuses any other content, such as the key file.
+/// Fails if the file holds anything else, such as keys, so that it is not overwritten.
 fn saved_head(path: &Path) -> anyhow::Result<Option<Head>> {
     if !path.metadata().is_ok_and(|it| it.is_file() && it.len() > 0) {
         return Ok(None);

@@ -1035,7 +1035,7 @@ fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
         Err(Rejection::UnknownChange { change })
     );
 
-    // A free change of the set does not end the pause.
+    // A change that needs no approval does not end the pause.
     let mut spec = world.state.shard_spec(&group("s")).unwrap().clone();
     spec.group.prefer.push(("zone".into(), "b".into()));
     let set = group("s");
