@@ -13,7 +13,6 @@ mod request_size;
 mod slots;
 mod socket;
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -50,7 +49,7 @@ use self::socket::Socket;
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
-use crate::etcd::{Etcd, Gate};
+use crate::etcd::{Etcd, Gate, RefusedStream};
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
 use crate::tls::{Names, Port};
@@ -98,8 +97,8 @@ struct Service {
 
 impl hyper::service::Service<Request<Incoming>> for Service {
     type Response = Response;
-    type Error = Infallible;
-    type Future = Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
+    type Error = h2::Error;
+    type Future = Pin<Box<dyn Future<Output = Result<Response, h2::Error>> + Send>>;
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
         request.extensions_mut().insert(self.principal.clone());
@@ -110,17 +109,19 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         {
             self.send_away.cancel();
         }
-        let header = request.headers().get("grpc-timeout");
         let origin = Origin {
             address: self.address,
-            timeout: header.and_then(|it| quorate_wire::grpc_timeout(it.to_str().ok()?)),
+            timeout: timeout_of(request.headers()),
             is_json: !access::is_grpc(request.headers()),
         };
-        let handler = move |request: Request<Body>| async move {
-            match &routes.gate {
-                Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
-                _ => routes.router.clone().call(request).await.into_response(),
-            }
+        // Boxed here, or each layer around it would copy its large future.
+        let handler = move |request: Request<Body>| {
+            Box::pin(async move {
+                match &routes.gate {
+                    Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
+                    _ => routes.router.clone().call(request).await.into_response(),
+                }
+            })
         };
         let kind = Kind::of(request.uri().path());
         if matches!(kind, Kind::Vital | Kind::KeepAlive) {
@@ -134,11 +135,21 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         };
         let serving = Arc::clone(&self.meter).serve(kind, request, handler);
         let serving = ORIGIN.scope(origin, serving);
+        let finish = |response: Response| match response.extensions().get::<RefusedStream>() {
+            Some(_) => Err(h2::Reason::REFUSED_STREAM.into()),
+            None => Ok(response),
+        };
         match traced {
-            Some(traced) => Box::pin(traced.run(serving).map(Ok)),
-            None => Box::pin(serving.map(Ok)),
+            Some(traced) => Box::pin(traced.run(serving).map(finish)),
+            None => Box::pin(serving.map(finish)),
         }
     }
+}
+
+/// How long a gRPC caller waits.
+pub(crate) fn timeout_of(headers: &HeaderMap) -> Option<Duration> {
+    static GRPC_TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
+    quorate_wire::grpc_timeout(headers.get(&GRPC_TIMEOUT)?.to_str().ok()?)
 }
 
 /// The task that serves clients. Dropping this abandons them without waiting.

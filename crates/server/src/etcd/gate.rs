@@ -14,17 +14,22 @@ use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
+use crate::admission::ORIGIN;
 use crate::contact::{Contact, LEASE_PATIENCE, NO_LEADER_TIME};
 use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
 const KV: &str = "/etcdserverpb.KV/";
 const LEASE: &str = "/etcdserverpb.Lease/";
+const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 /// What a client waits for before its keep-alives flow. etcd's Go client logs in for each stream.
-const BEFORE_KEEP_ALIVES: [&str; 2] = [
-    "/etcdserverpb.Auth/Authenticate",
-    "/etcdserverpb.Lease/LeaseKeepAlive",
-];
+const BEFORE_KEEP_ALIVES: [&str; 2] = ["/etcdserverpb.Auth/Authenticate", KEEP_ALIVE];
+
+/// Marks a response whose HTTP/2 stream is to be reset with `REFUSED_STREAM`. gRPC then repeats the
+/// call at its next endpoint. After an error the Go client would log in first, so with two
+/// endpoints all logins would go to one server, and all streams to the other.
+#[derive(Clone, Copy)]
+pub(crate) struct RefusedStream;
 
 /// The checks before each call, and the services that are called most.
 #[derive(Clone)]
@@ -80,9 +85,22 @@ impl Gate {
         if !BEFORE_KEEP_ALIVES.contains(&request.uri().path()) {
             return self.check_and_serve(request, serve).await;
         }
+        let follows_login = request.uri().path() == KEEP_ALIVE
+            && caller::shows_token(request.headers())
+            && ORIGIN.try_get().is_ok_and(|it| !it.is_json);
+        let refuse = || {
+            let mut response = errors::behind().into_http();
+            if follows_login {
+                response.extensions_mut().insert(RefusedStream);
+            }
+            response
+        };
+        if follows_login && self.strands_leases(KEEP_ALIVE) {
+            return refuse();
+        }
         let served = Box::pin(self.check_and_serve(request, serve));
         let served = (self.etcd.api.contact).unless(Contact::is_unfit_for_leases, served);
-        (served.await).unwrap_or_else(|| errors::behind().into_http())
+        served.await.unwrap_or_else(refuse)
     }
 
     async fn check_and_serve(
@@ -98,7 +116,10 @@ impl Gate {
         }
         caller::catch_up(&self.etcd.api, &mut request).await;
         let is_guarded = self.etcd.api.publisher.version().state.is_guarded();
-        if is_guarded && let Err(refused) = access::admit(&self.etcd.api, &mut request).await {
+        // Boxing this wait keeps the future of every call small.
+        if is_guarded
+            && let Err(refused) = Box::pin(access::admit(&self.etcd.api, &mut request)).await
+        {
             return access::refusal_as_etcd(&refused).into_http();
         }
         let admitted = is_guarded.then(|| access::Admitted::of(&request));
@@ -107,8 +128,7 @@ impl Gate {
             return led::refusal().into_http();
         }
         let is_watch = request.uri().path() == "/etcdserverpb.Watch/Watch";
-        let header = request.headers().get("grpc-timeout");
-        let response = match header.and_then(|it| quorate_wire::grpc_timeout(it.to_str().ok()?)) {
+        let response = match crate::http::timeout_of(request.headers()) {
             // Not every client cancels a call at its deadline, and a `Lock` would stay in line.
             Some(limit) => match tokio::time::timeout(limit, serve(request)).await {
                 Ok(response) => response,
