@@ -360,9 +360,12 @@ impl<W: Clone> KvWatches<W> {
         }
         let watches = &self.watches;
         let from = self.dispatched + 1;
-        let read = Piece::read(log, from, self.limits, &self.index, |it| {
-            &watches[&it].filter
-        });
+        let read = match watches.is_empty() {
+            true => Ok(Piece::empty(newest)),
+            false => Piece::read(log, from, self.limits, &self.index, |it| {
+                &watches[&it].filter
+            }),
+        };
         let Piece {
             found,
             through,

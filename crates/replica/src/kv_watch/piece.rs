@@ -22,6 +22,14 @@ pub(super) struct Piece {
 }
 
 impl Piece {
+    pub(super) fn empty(through: u64) -> Self {
+        Self {
+            found: BTreeMap::new(),
+            through,
+            more: false,
+        }
+    }
+
     /// Reads whole revisions, starting at `from`, until a limit is reached.
     ///
     /// # Errors
@@ -34,11 +42,7 @@ impl Piece {
         filter_of: impl Fn(WatchKey) -> &'a Filter,
     ) -> Result<Self, Vec<WatchKey>> {
         let newest = log.revision();
-        let mut piece = Self {
-            found: BTreeMap::new(),
-            through: from - 1,
-            more: false,
-        };
+        let mut piece = Self::empty(from - 1);
         let (mut changes, mut bytes, mut matches) = (0, 0, 0);
         for change in log.changes(from) {
             let revision = change.mod_revision();

@@ -23,6 +23,9 @@ use crate::http::meter::Meter;
 use crate::publish::kv_hub::{KvReader, KvStream};
 
 use answer::{Answer, Parts};
+
+/// While memory is short, a stream gets no more watches than this. Writers need that memory.
+const MANY_WATCHES: usize = 10_000;
 pub(super) use service::{Mailbox, WatchService};
 
 type Answers = Pin<Box<dyn Stream<Item = Result<Answer, Status>> + Send>>;
@@ -109,6 +112,7 @@ impl Etcd {
         stream: &KvStream,
         mut requests: Streaming<pb::WatchRequest>,
     ) -> Status {
+        let mut watches = 0_usize;
         while let Some(request) = requests.next().await {
             let union = match request {
                 Ok(request) => request.request_union,
@@ -116,7 +120,9 @@ impl Etcd {
             };
             match union {
                 Some(pb::watch_request::RequestUnion::CreateRequest(create)) => {
-                    if let Err(refusal) = self.api.calls.admission.check_stream(false) {
+                    watches += 1;
+                    let is_heavy = watches > MANY_WATCHES;
+                    if let Err(refusal) = self.api.calls.admission.check_stream(is_heavy) {
                         return errors::of_refused_stream(refusal);
                     }
                     let spec = spec(&create);
@@ -131,6 +137,7 @@ impl Etcd {
                     }
                 }
                 Some(pb::watch_request::RequestUnion::CancelRequest(cancel)) => {
+                    watches = watches.saturating_sub(1);
                     stream.cancel(cancel.watch_id);
                 }
                 Some(pb::watch_request::RequestUnion::ProgressRequest(_)) => stream.ask_progress(),
