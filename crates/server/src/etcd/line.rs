@@ -145,6 +145,21 @@ impl Place {
         }
     }
 
+    /// Refuses a user who has lost the right to its key while it waited. Its token may have expired
+    /// meanwhile, which does not count.
+    fn check_right(&self, version: &Version, caller: &Caller) -> Result<(), Status> {
+        let (auth, leases) = (version.state.auth(), version.state.kv().lease_lookup());
+        let Some(mut user) = caller.user.clone() else {
+            return Ok(());
+        };
+        user.auth_revision = auth.revision();
+        let put = KvOp::Put(Put {
+            key: self.key.clone(),
+            ..Put::default()
+        });
+        (auth.check_op(Some(&user), &put, &leases)).map_err(|error| errors::of_auth(&error))
+    }
+
     /// The error for a place whose key is gone.
     fn lost(&self, version: &Version, taken: &str) -> Status {
         match version.state.session(SessionId(self.lease)) {
@@ -240,6 +255,7 @@ impl Etcd {
                     // This server may lag: only a linearizable read tells.
                     Standing::First { .. } => {
                         version = self.look(caller).await?;
+                        place.check_right(&version, caller)?;
                         match place.standing(version.state.kv()) {
                             Standing::First { is_shared: false } => {
                                 return Ok(version.state.kv().revision());

@@ -408,3 +408,52 @@ async fn the_common_name_of_a_certificate_is_the_user_unless_a_token_says_otherw
     root.grant("mixed", Type::Read, "p", "").await.unwrap();
     app.get("p").await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiter_whose_right_has_ended_does_not_get_the_lock() {
+    let cluster = start(1).await;
+    let nobody = User::nobody(&cluster, 0).await;
+    let root = set_up(&nobody).await;
+    let app = nobody.log_in("app", "apppw").await.unwrap();
+    root.grant_lease(1).await.unwrap();
+    lock(&root, "l", 1).await.unwrap();
+    let waiting = tokio::spawn(async move { lock(&app, "l", 0).await });
+    let count = async || root.range("l/", "l0", false).await.unwrap().get_ref().count;
+    let lined_up = async { while count().await < 2 {} };
+    tokio::time::timeout(PATIENCE, lined_up).await.unwrap();
+    let revoke = root.request(pb::AuthUserRevokeRoleRequest {
+        name: "app".into(),
+        role: "mixed".into(),
+    });
+    root.auth().user_revoke_role(revoke).await.unwrap();
+    root.revoke_lease(1).await.unwrap();
+    check(waiting.await.unwrap(), DENIED);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_without_a_leader_has_grpc_repeat_a_users_keep_alives_elsewhere() {
+    let mut cluster = start(3).await;
+    let root = set_up(&User::nobody(&cluster, 0).await).await;
+    cluster.kill(1);
+    cluster.kill(2);
+    let open = async || {
+        let socket = TcpStream::connect(cluster.configs[0].client_listen).await;
+        let (mut client, connection) = h2::client::handshake(socket.unwrap()).await?;
+        tokio::spawn(connection);
+        let request = axum::http::Request::post("http://s/etcdserverpb.Lease/LeaseKeepAlive")
+            .header("content-type", "application/grpc")
+            .header("token", root.token.as_deref().unwrap());
+        let (response, _up) = client.send_request(request.body(()).unwrap(), false)?;
+        response.await
+    };
+    let refused = async {
+        loop {
+            if let Err(error) = open().await {
+                return error.reason();
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+    };
+    let reason = tokio::time::timeout(PATIENCE, refused).await.unwrap();
+    assert_eq!(reason, Some(h2::Reason::REFUSED_STREAM));
+}
