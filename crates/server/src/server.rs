@@ -60,6 +60,8 @@ const LAST_WORDS: Duration = Duration::from_millis(500);
 const HAND_OVER_EVERY: Duration = Duration::from_secs(1);
 /// How long a stopping server waits for the calls under way.
 const LAST_CALLS: Duration = Duration::from_millis(250);
+/// How long a stopping server tries to add the calls that it has denied to the audit log.
+const LAST_DENIALS: Duration = Duration::from_secs(2);
 const APPENDS_IN_FLIGHT_MAX: usize = 64;
 const UNCOMMITTED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
@@ -475,6 +477,7 @@ fn start(
         scrub: Some(scrub),
         traces,
         history,
+        api: Arc::downgrade(&api),
         // The others send jobs to the snapshot thread, and it to the record's, so these end last.
         threads: vec![
             step_thread,
@@ -590,6 +593,7 @@ pub struct RunningServer {
     refresh: Arc<Notify>,
     traces: Arc<Traces>,
     history: Arc<History>,
+    api: std::sync::Weak<ApiState>,
     scrub: Option<scrub::Wake>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -735,6 +739,9 @@ impl RunningServer {
         }
         if let Some(clients) = self.clients.take() {
             clients.finish(LAST_CALLS).await;
+            if let Some(api) = self.api.upgrade() {
+                drop(tokio::time::timeout(LAST_DENIALS, api.record_denials()).await);
+            }
             let (traces, history) = (Arc::clone(&self.traces), Arc::clone(&self.history));
             let flushing = tokio::task::spawn_blocking(move || {
                 history.save();

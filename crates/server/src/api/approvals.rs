@@ -227,6 +227,9 @@ impl ApiState {
             }
             let made = self.make_asked(&change).await;
             made.map_err(|mut error| {
+                if error.kind.may_be_applied() {
+                    return error;
+                }
                 let call = format!(
                     "change {} of the members: {}",
                     request.number, error.message
@@ -269,7 +272,9 @@ impl ApiState {
             outcome.map_err(|rejection| super::refusal::of_rejection(&rejection))?;
         }
         let made = self.make_members(change, request.dry_run).await;
-        if let (Err(error), false) = (&made, request.dry_run) {
+        if let (Err(error), false) = (&made, request.dry_run)
+            && !error.kind.may_be_applied()
+        {
             let call = format!("the change of the members: {}", error.message);
             self.note_refused(&caller.principal, &call);
         }

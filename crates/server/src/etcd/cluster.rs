@@ -12,7 +12,7 @@ use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::cluster_server::Cluster;
 use tonic::{Request, Response, Status};
 
-use super::{Caller, Etcd};
+use super::{Caller, Etcd, errors};
 use crate::membership::Known;
 
 impl Etcd {
@@ -87,6 +87,9 @@ impl Etcd {
         }
         let made = self.make_members(change, false).await;
         made.inspect_err(|status| {
+            if status.message() == errors::timed_out().message() {
+                return; // it may have been made
+            }
             let call = format!("the change of the members: {}", status.message());
             self.api.note_refused(&caller.sharer(), &call);
         })
@@ -106,7 +109,7 @@ impl Etcd {
             Answer::Members(configuration) => Ok(configuration),
             Answer::MembersRefused(refused) => Err(refused_of(refused)),
             Answer::Refused(_) => Err(Status::unavailable("etcdserver: no leader")),
-            Answer::Unknown => Err(Status::unavailable("etcdserver: request timed out")),
+            Answer::Unknown => Err(errors::timed_out()),
             other => unreachable!("a change of members was answered with {other:?}"),
         }
     }

@@ -21,11 +21,14 @@ type Counts = BTreeMap<(Option<Principal>, String), u64>;
 
 /// The denied calls that wait to be recorded.
 #[derive(Default)]
-pub(crate) struct Denials(Mutex<Counts>);
+pub(crate) struct Denials {
+    counts: Mutex<Counts>,
+    recording: tokio::sync::Mutex<()>,
+}
 
 impl Denials {
     fn add(&self, user: Option<Principal>, call: &str, count: u64) {
-        let mut counts = self.0.lock().expect("nothing panics under it");
+        let mut counts = self.counts.lock().expect("nothing panics under it");
         let key = (
             user,
             call[..call.floor_char_boundary(CALL_BYTES_MAX)].to_owned(),
@@ -35,7 +38,7 @@ impl Denials {
     }
 
     fn take(&self) -> Counts {
-        std::mem::take(&mut self.0.lock().expect("nothing panics under it"))
+        std::mem::take(&mut self.counts.lock().expect("nothing panics under it"))
     }
 }
 
@@ -65,6 +68,25 @@ impl ApiState {
         }
     }
 
+    /// Proposes the denials that wait, and returns whether there were any.
+    pub(crate) async fn record_denials(&self) -> bool {
+        // A server that stops must wait for those that are under way.
+        let _turn = self.denials.recording.lock().await;
+        let counts = self.denials.take();
+        let has_some = !counts.is_empty();
+        for ((user, call), count) in counts {
+            let denied = AuditCommand::Denied {
+                user: user.clone(),
+                call: call.clone(),
+                count,
+            };
+            if !self.propose_own(Command::Audit(denied)).await {
+                self.denials.add(user, &call, count);
+            }
+        }
+        has_some
+    }
+
     /// Signs the history of keys, if it has grown. False if that is still to be done.
     pub(crate) async fn endorse_keys(&self) -> bool {
         let Some(due) = self
@@ -86,20 +108,7 @@ pub(crate) async fn propose_forever(api: Arc<ApiState>) {
     let (mut readable, mut due) = (api.record.readable.clone(), Instant::now());
     while readable.wait_for(|items| *items > 0).await.is_ok() {
         api.endorse_keys().await;
-        let denials = if Instant::now() >= due {
-            api.denials.take()
-        } else {
-            Counts::new()
-        };
-        for ((user, call), count) in denials {
-            let denied = AuditCommand::Denied {
-                user: user.clone(),
-                call: call.clone(),
-                count,
-            };
-            if !api.propose_own(Command::Audit(denied)).await {
-                api.denials.add(user, &call, count);
-            }
+        if Instant::now() >= due && api.record_denials().await {
             due = Instant::now() + DENIALS_INTERVAL;
         }
         sleep(Duration::from_secs(1)).await;

@@ -260,3 +260,23 @@ async fn nobody_appoints_an_administrator_but_administrators() {
     let denied = garbage.status(TIMEOUT).await.unwrap_err();
     assert_eq!(denied.kind, ApiErrorKind::Unauthenticated);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_is_stopped_records_the_denials_that_wait() {
+    let (mut cluster, nobody) = guarded(ORDERS).await;
+    let admin = client_of(&cluster, &nobody, "admin").await;
+    change(&admin, AccessChange::Record(true)).await.unwrap();
+    let mut server = cluster.servers[0].take().unwrap();
+    let items = |server: &quorate_server::RunningServer| server.state().record_tree().size();
+    let before = items(&server);
+    nobody.get("first").await.unwrap_err();
+    // The next denial then waits for the end of the interval.
+    crate::support::eventually("a denial is recorded", || {
+        (items(&server) > before).then_some(())
+    })
+    .await;
+    let before = items(&server);
+    nobody.delete("second", "", false).await.unwrap_err();
+    server.leave().await;
+    assert!(items(&server) > before);
+}
