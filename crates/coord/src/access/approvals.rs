@@ -34,6 +34,8 @@ const CHANGES_OF_USER_MAX: usize = 100;
 /// From feature level 3 on, every 32 KiB of a change count as one more change against these limits.
 /// That bounds the memory of waiting changes.
 const CHANGE_BYTES: usize = 32 * 1024;
+/// Far less than a restore raises revisions, since people type these numbers.
+const RESTORE_CHANGES_RAISE: u64 = 1_000_000;
 /// How many overrides are remembered.
 pub const OVERRIDES_MAX: usize = 16;
 
@@ -537,6 +539,11 @@ impl State {
 
     pub(crate) fn drop_waiting_changes(&mut self) {
         Arc::make_mut(&mut self.access.approvals).waiting.clear();
+    }
+
+    /// Skips the numbers that a lost history has used, so that no approval meets another change.
+    pub(crate) fn raise_change_numbers(&mut self) {
+        Arc::make_mut(&mut self.access.approvals).last.0 += RESTORE_CHANGES_RAISE;
     }
 
     /// The command that a change would make.

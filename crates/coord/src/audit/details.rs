@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_text::{Field, Message, Quantity};
 use quorate_types::{
-    GroupSpec, OperationPacing, OperationPlan, SessionId, ShardOrder, ShardSpec, StepCondition,
+    GroupName, GroupSpec, OperationPacing, OperationPlan, SessionId, ShardOrder, ShardSpec,
+    StepCondition,
 };
 
 use crate::access::AccessChange;
@@ -95,6 +96,24 @@ fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> [Vec<Field>; 2] {
     [commands.concat(), places]
 }
 
+/// The settings that differ from the defaults. In a mixed batch, the other groups are named last.
+fn of_new_groups(groups: &[(GroupName, GroupSpec)]) -> Vec<Field> {
+    let (mut fields, mut plain) = (Vec::new(), Vec::new());
+    for alike in groups.chunk_by(|one, other| one.1 == other.1) {
+        let (names, chosen) = (alike.iter().map(|it| &it.0), Field::chosen(&alike[0].1));
+        if chosen.is_empty() {
+            plain.extend(names);
+        } else if groups.len() > 1 {
+            fields.push(Field::new("groups", &Vec::from_iter(names)));
+        }
+        fields.extend(chosen);
+    }
+    if !fields.is_empty() && !plain.is_empty() {
+        fields.push(Field::new("groups with the defaults", &plain));
+    }
+    fields
+}
+
 fn of_range(range: &KeyRange) -> Vec<Field> {
     let ends = [("key", &range.key), ("range_end", &range.range_end)];
     ends.map(|(name, key)| Field::new(name, &key.escape_ascii().to_string()))
@@ -150,20 +169,7 @@ impl State {
             return fields.concat();
         }
         match command {
-            Command::CreateGroups { groups } => {
-                let mut fields = Vec::new();
-                for alike in groups.chunk_by(|one, other| one.1 == other.1) {
-                    let chosen = Field::chosen(&alike[0].1);
-                    if !chosen.is_empty() && groups.len() > 1 {
-                        fields.push(Field::new(
-                            "groups",
-                            &Vec::from_iter(alike.iter().map(|it| &it.0)),
-                        ));
-                    }
-                    fields.extend(chosen);
-                }
-                fields
-            }
+            Command::CreateGroups { groups } => of_new_groups(groups),
             Command::UpdateGroup { group, spec, .. } => self
                 .group(group)
                 .map_or_else(|| Field::chosen(spec), |it| of_spec_change(&it.spec, spec)),
@@ -191,7 +197,11 @@ impl State {
             }
             Command::Rebalance { moves_max, .. } => vec![Field::new("moves_max", moves_max)],
             Command::RevokeSession { session } => self.fields_of_session(*session),
-            Command::RevokeLease { id, .. } => self.fields_of_session(SessionId(*id)),
+            Command::RevokeLease { id, .. } => {
+                // As clients of etcd show it.
+                let lease = Field::new("lease", &format!("{id:x}"));
+                [self.fields_of_session(SessionId(*id)), vec![lease]].concat()
+            }
             Command::Access {
                 change: AccessChange::Require { action, rule },
             } => {
@@ -256,6 +266,22 @@ fn of_acks_change(old: &ShardSpec, new: &ShardSpec) -> Vec<Field> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mixed_batch_names_all_its_groups() {
+        let new = |(name, weight): (&str, u32)| {
+            let mut spec = GroupSpec::default();
+            spec.weight += weight;
+            (GroupName::new(name).unwrap(), spec)
+        };
+        let fields = of_new_groups(&[("a", 0), ("b", 1), ("c", 0)].map(new));
+        let last = Field::new("groups with the defaults", &["a", "c"]);
+        assert_eq!(
+            (&fields[0], &fields[2]),
+            (&Field::new("groups", &["b"]), &last)
+        );
+        assert!(of_new_groups(&[("a", 0), ("c", 0)].map(new)).is_empty());
+    }
 
     #[test]
     fn a_heading_that_is_too_long_still_separates_its_values_from_the_earlier_ones() {

@@ -61,6 +61,7 @@ impl State {
         self.kv.raise(RESTORE_RAISE);
         if self.has_planners() {
             self.auth.raise(RESTORE_RAISE);
+            self.raise_change_numbers();
         }
         self.void_groups(granting_from);
         self.expect_sessions();

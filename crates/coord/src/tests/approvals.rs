@@ -533,6 +533,23 @@ fn the_logins_of_a_restored_copy_are_void_in_the_original() {
 }
 
 #[test]
+fn a_restore_reuses_no_number_of_a_change() {
+    let mut world = governed();
+    world.raise(3);
+    let restore = crate::Restore {
+        ttl_ms_longest: 0,
+        drift: quorate_types::DriftBound::default(),
+    };
+    let restored = world.state.clone().restored(&restore);
+    let lost = waits(&world.by("otto", delete("jobs/1")));
+    world.adopt(restored);
+    world.catch_up();
+    assert!(waits(&world.by("otto", delete("jobs/1"))) > lost);
+    let unknown = Rejection::UnknownChange { change: lost };
+    assert_eq!(world.approve("amy", lost), Err(unknown));
+}
+
+#[test]
 fn a_vacant_group_gets_no_other_spec_without_the_approvals_of_a_forced_transfer() {
     let mut world = governed();
     let (action, rule) = (Action::DeleteGroup, None);
