@@ -52,6 +52,7 @@ fn a_file_with_anything_unproven_is_refused() {
             format!("{whole}{items}"),
             format!("{head}\n"),
             whole.replacen('{', r#"{"note":"approved","#, 1),
+            whole.replacen('{', r#"{"earlier":[0,[]],"#, 1),
             whole.replacen(r#"{"item""#, r#"{"by":"ada","item""#, 1),
             whole.replacen(r#"{"item""#, r#"{"said":["forged"],"item""#, 1),
             whole.replacen(r#""number":"#, r#""number":1"#, 1),

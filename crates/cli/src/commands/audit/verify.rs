@@ -166,7 +166,7 @@ impl VerifyArgs {
             let (from, peaks) = head.earlier.clone().unwrap_or_default();
             let earlier = decode_hashes(&peaks)
                 .and_then(|it| Frontier::new(from, it))
-                .filter(|_| from < u64::MAX / 2);
+                .filter(|_| from < u64::MAX / 2 && head.earlier.is_some() == (from > 0));
             let tree = self.extend(
                 earlier.ok_or_else(|| changed("`earlier` is damaged"))?,
                 items,
