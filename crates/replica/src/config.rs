@@ -45,6 +45,14 @@ pub struct Config {
     pub compare_every: Duration,
 }
 
+impl Config {
+    /// How long a call waits for a leader. Shorter than the client's timeout, so that it learns that
+    /// nothing was done.
+    pub(crate) fn queue_timeout(&self) -> Duration {
+        self.call_timeout * 3 / 5
+    }
+}
+
 /// The durable state at start.
 #[derive(Debug)]
 pub struct Boot {

@@ -370,7 +370,7 @@ impl Replica {
         }
         if self.consensus.awaits_successor(now) {
             // A refusal would end the stream of an etcd client, with all its other leases.
-            let deadline = now + self.config.call_timeout * 3 / 5;
+            let deadline = now + self.config.queue_timeout();
             let again = spoke_again
                 .into_iter()
                 .map(|(origin, session, seq)| Queued {

@@ -400,8 +400,7 @@ impl Replica {
             };
             self.pending.answer(origin, Response::Refused(refusal), out);
         } else {
-            // Shorter than the client's timeout, so that it learns that nothing was done.
-            let deadline = now + self.config.call_timeout * 3 / 5;
+            let deadline = now + self.config.queue_timeout();
             self.pending.queued.push_back(Queued {
                 origin,
                 request,
