@@ -13,6 +13,7 @@ mod request_size;
 mod slots;
 mod socket;
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -49,7 +50,7 @@ use self::socket::Socket;
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
-use crate::etcd::{Etcd, Gate, RefusedStream};
+use crate::etcd::{Etcd, Gate};
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
 use crate::tls::{Names, Port};
@@ -97,16 +98,20 @@ struct Service {
 
 impl hyper::service::Service<Request<Incoming>> for Service {
     type Response = Response;
-    type Error = h2::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<Response, h2::Error>> + Send>>;
+    type Error = Infallible;
+    type Future = Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
         // Behind a load balancer, only a new connection reaches another server.
-        if (routes.gate.as_ref()).is_some_and(|it| it.strands_leases(request.uri().path()))
+        if let Some(gate) = &routes.gate
+            && gate.strands_leases(request.uri().path())
             && self.accepted_at.elapsed() >= SEND_AWAY_AGE
         {
+            if let Some(address) = self.address {
+                gate.note_sent_away(address.ip());
+            }
             self.send_away.cancel();
         }
         let origin = Origin {
@@ -135,13 +140,9 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         };
         let serving = Arc::clone(&self.meter).serve(kind, request, handler);
         let serving = ORIGIN.scope(origin, serving);
-        let finish = |response: Response| match response.extensions().get::<RefusedStream>() {
-            Some(_) => Err(h2::Reason::REFUSED_STREAM.into()),
-            None => Ok(response),
-        };
         match traced {
-            Some(traced) => Box::pin(traced.run(serving).map(finish)),
-            None => Box::pin(serving.map(finish)),
+            Some(traced) => Box::pin(traced.run(serving).map(Ok)),
+            None => Box::pin(serving.map(Ok)),
         }
     }
 }
@@ -283,14 +284,17 @@ async fn serve(
     send_away: CancellationToken,
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
-    let address = stream.peer_addr().ok();
+    let (address, accepted_at) = (stream.peer_addr().ok(), Instant::now());
+    if let Some((gate, address)) = routes.gate.as_ref().zip(address) {
+        gate.delay_redial(address.ip()).await;
+    }
     let service = |principal| Service {
         principal,
         address,
         meter: Meter::new(Arc::clone(&routes.admission), pacer),
         slot,
         routes,
-        accepted_at: Instant::now(),
+        accepted_at,
         send_away,
     };
     match tls {

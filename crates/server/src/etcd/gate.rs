@@ -1,7 +1,9 @@
 //! What every gRPC call of the etcd API passes, and the short way to the service that most calls
 //! are for.
 
+use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::body::Body;
 use axum::extract::State as Extract;
@@ -13,28 +15,25 @@ use tonic::Status;
 use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
+use super::redials::{REDIAL_DELAY, Redials};
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
-use crate::admission::ORIGIN;
 use crate::contact::{Contact, LEASE_PATIENCE, NO_LEADER_TIME};
 use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
 const KV: &str = "/etcdserverpb.KV/";
 const LEASE: &str = "/etcdserverpb.Lease/";
-const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 /// What a client waits for before its keep-alives flow. etcd's Go client logs in for each stream.
-const BEFORE_KEEP_ALIVES: [&str; 2] = ["/etcdserverpb.Auth/Authenticate", KEEP_ALIVE];
-
-/// Marks a response whose HTTP/2 stream is to be reset with `REFUSED_STREAM`. gRPC then repeats the
-/// call at its next endpoint. After an error the Go client would log in first, so with two
-/// endpoints all logins would go to one server, and all streams to the other.
-#[derive(Clone, Copy)]
-pub(crate) struct RefusedStream;
+const BEFORE_KEEP_ALIVES: [&str; 2] = [
+    "/etcdserverpb.Auth/Authenticate",
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+];
 
 /// The checks before each call, and the services that are called most.
 #[derive(Clone)]
 pub(crate) struct Gate {
     etcd: Etcd,
+    redials: Arc<Redials>,
     pub(super) kv: KvServer<Etcd>,
     pub(super) lease: LeaseServer<Etcd>,
 }
@@ -43,6 +42,7 @@ impl Gate {
     pub(crate) fn new(etcd: &Etcd) -> Self {
         Self {
             etcd: etcd.clone(),
+            redials: Arc::default(),
             kv: KvServer::new(etcd.clone())
                 .max_decoding_message_size(MESSAGE_BYTES_MAX)
                 .accept_compressed(CompressionEncoding::Gzip),
@@ -60,6 +60,22 @@ impl Gate {
     /// Whether this is a call on which leases depend, at a server that is cut off.
     pub(crate) fn strands_leases(&self, path: &str) -> bool {
         BEFORE_KEEP_ALIVES.contains(&path) && self.etcd.api.contact.check(LEASE_PATIENCE).is_err()
+    }
+
+    /// Notes that a client was told to connect anew.
+    pub(crate) fn note_sent_away(&self, host: IpAddr) {
+        if self.etcd.api.publisher.version().state.auth().is_enabled() {
+            self.redials.expect(host, Instant::now());
+        }
+    }
+
+    /// Delays the new connection of a client that was sent away, until this server has a leader.
+    pub(crate) async fn delay_redial(&self, host: IpAddr) {
+        if self.redials.is_expected(host, Instant::now()) {
+            let has_leader = |it: &Contact| it.check(LEASE_PATIENCE).is_ok();
+            let delay = tokio::time::sleep(REDIAL_DELAY);
+            self.etcd.api.contact.unless(has_leader, delay).await;
+        }
     }
 
     /// Serves a call about keys or leases. The router would take a tenth of its time.
@@ -85,22 +101,9 @@ impl Gate {
         if !BEFORE_KEEP_ALIVES.contains(&request.uri().path()) {
             return self.check_and_serve(request, serve).await;
         }
-        let follows_login = request.uri().path() == KEEP_ALIVE
-            && caller::shows_token(request.headers())
-            && ORIGIN.try_get().is_ok_and(|it| !it.is_json);
-        let refuse = || {
-            let mut response = errors::behind().into_http();
-            if follows_login {
-                response.extensions_mut().insert(RefusedStream);
-            }
-            response
-        };
-        if follows_login && self.strands_leases(KEEP_ALIVE) {
-            return refuse();
-        }
         let served = Box::pin(self.check_and_serve(request, serve));
         let served = (self.etcd.api.contact).unless(Contact::is_unfit_for_leases, served);
-        served.await.unwrap_or_else(refuse)
+        (served.await).unwrap_or_else(|| errors::behind().into_http())
     }
 
     async fn check_and_serve(

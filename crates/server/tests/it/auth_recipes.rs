@@ -431,29 +431,34 @@ async fn a_waiter_whose_right_has_ended_does_not_get_the_lock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_without_a_leader_has_grpc_repeat_a_users_keep_alives_elsewhere() {
+async fn a_client_that_is_sent_away_finds_its_next_connection_not_ready_for_its_next_try() {
     let mut cluster = start(3).await;
     let root = set_up(&User::nobody(&cluster, 0).await).await;
     cluster.kill(1);
     cluster.kill(2);
-    let open = async || {
+    let connect = async || {
         let socket = TcpStream::connect(cluster.configs[0].client_listen).await;
-        let (mut client, connection) = h2::client::handshake(socket.unwrap()).await?;
+        let (client, connection) = h2::client::handshake(socket.unwrap()).await.unwrap();
         tokio::spawn(connection);
+        client
+    };
+    let open = async |client: &mut h2::client::SendRequest<bytes::Bytes>| {
         let request = axum::http::Request::post("http://s/etcdserverpb.Lease/LeaseKeepAlive")
             .header("content-type", "application/grpc")
             .header("token", root.token.as_deref().unwrap());
-        let (response, _up) = client.send_request(request.body(()).unwrap(), false)?;
+        let (response, _) = client.send_request(request.body(()).unwrap(), true)?;
         response.await
     };
-    let refused = async {
+    // Repeated, since a busy machine may connect again too late.
+    let delayed = async {
         loop {
-            if let Err(error) = open().await {
-                return error.reason();
+            let (began, mut client) = (std::time::Instant::now(), connect().await);
+            let is_served = open(&mut client).await.is_ok();
+            if is_served && began.elapsed().as_millis() >= 1_500 {
+                return;
             }
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+            while open(&mut client).await.is_ok() {}
         }
     };
-    let reason = tokio::time::timeout(PATIENCE, refused).await.unwrap();
-    assert_eq!(reason, Some(h2::Reason::REFUSED_STREAM));
+    tokio::time::timeout(PATIENCE, delayed).await.unwrap();
 }
