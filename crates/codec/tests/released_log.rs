@@ -8,9 +8,10 @@
 //! | `log_v5.zst` | the encoded entries, as a compressed postcard list |
 //! | `log_v5_digests.txt` | at each checkpoint: the state's digest, and a hash of the outcomes |
 //! | `log_v5_texts.txt` | stored texts, each with the index at which it first appears |
+//! | `random_logs_v5.zst` | random short logs, half of them with approvals, and their last digests |
 //!
-//! The release computed all three, so nothing rewrites them. A failure means that this build would
-//! diverge from released servers: move the change to a new feature level.
+//! The release computed all of them, so nothing rewrites them. A failure means that this build
+//! would diverge from released servers: move the change to a new feature level.
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the report")]
 
@@ -24,6 +25,7 @@ use quorate_types::{DriftBound, FeatureLevel, stable_hash};
 use serde::Serialize;
 
 const LOG: &[u8] = include_bytes!("golden/log_v5.zst");
+const RANDOM_LOGS: &[u8] = include_bytes!("golden/random_logs_v5.zst");
 const DIGESTS: &str = include_str!("golden/log_v5_digests.txt");
 const TEXTS: &str = include_str!("golden/log_v5_texts.txt");
 
@@ -129,6 +131,21 @@ fn assert_released(found: &[String], released: &str) {
 #[test]
 fn released_log_gives_the_released_digests() {
     assert_released(&digests(|state| state.check_invariants()), DIGESTS);
+}
+
+#[test]
+fn random_logs_give_the_released_digests() {
+    let logs = zstd::decode_all(RANDOM_LOGS).unwrap();
+    let logs: Vec<(Vec<Vec<u8>>, u64)> = postcard::from_bytes(&logs).unwrap();
+    assert!(logs.len() >= 200);
+    for (number, (entries, digest)) in logs.into_iter().enumerate() {
+        let mut state = State::new();
+        for entry in entries {
+            let (index, term, envelope) = postcard::from_bytes(&entry).unwrap();
+            drop(state.apply(index, term, &envelope, &mut Vec::new()));
+        }
+        assert_eq!(state.digest(), digest, "log {number}");
+    }
 }
 
 #[test]

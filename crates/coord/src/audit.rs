@@ -235,8 +235,9 @@ impl State {
     /// Call it before the command is executed, while the state has the old values.
     pub(crate) fn note_order(&self, cx: &mut Context<'_>, envelope: &Envelope) {
         let command = &envelope.command;
-        // A change of access may turn the audit log on.
-        let is_recorded = self.record.is_on || matches!(command, Command::Access { .. });
+        // A change of access, or its approval, may turn the audit log on.
+        let is_recorded =
+            self.record.is_on || matches!(command, Command::Access { .. } | Command::Decide { .. });
         if is_recorded && envelope.request != RequestKey::Internal {
             let is_foreign = || {
                 self.has_planners()

@@ -25,9 +25,9 @@ enum Coverage {
     All(u64),
 }
 
-/// Feature level 2 does not record an `audit on` that needed approvals. So the log counts as
-/// complete only after a recorded `audit on`, even after a restore. A later item about the servers
-/// shows that the log is on again after `audit off`.
+/// Of an `audit on` that needed approvals, feature level 2 records only the last one. So the log
+/// counts as complete only after a recorded `audit on`, even after a restore. A later item about
+/// the servers shows that the log is on again after `audit off`.
 async fn coverage(client: &Client, range: Range<u64>, at: WallTime) -> anyhow::Result<Coverage> {
     let mut coverage = Coverage::Changes(range.start);
     let follow = |line: Line| {
