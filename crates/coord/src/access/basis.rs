@@ -99,10 +99,14 @@ impl State {
             },
             Command::SteerShards { order } => match order {
                 ShardOrder::Change { set, .. } | ShardOrder::Delete { set } => of_set(set),
+                ShardOrder::Rebalance { set } => Basis {
+                    spec: None,
+                    ..of_set(set)
+                },
                 ShardOrder::Move { shard, .. }
                 | ShardOrder::Split { shard }
                 | ShardOrder::Merge { shard } => of_group(shard),
-                _ => Basis::default(),
+                ShardOrder::Drain { .. } | ShardOrder::Fill { .. } => Basis::default(),
             },
             Command::Shards(ShardCommand::Resize(it)) => {
                 // The pause of a managed database is a setting of its only shard.

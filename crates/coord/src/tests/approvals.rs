@@ -693,6 +693,31 @@ fn acting_for_anothers_agent_needs_the_approvals_of_operations() {
 }
 
 #[test]
+fn a_rebalance_lapses_with_its_set() {
+    let mut world = governed();
+    world.raise(3);
+    world.change("ada", require(Action::Operate, 1)).unwrap();
+    let set = group("s");
+    let create = Command::CreateShards {
+        set: set.clone(),
+        count: 1,
+        spec: Default::default(),
+    };
+    let steer = |order| Command::SteerShards { order };
+    world.by("otto", create.clone()).unwrap();
+    let rebalance = quorate_types::ShardOrder::Rebalance { set: set.clone() };
+    let change = waits(&world.by("otto", steer(rebalance)));
+    let deletion = waits(&world.by("otto", steer(quorate_types::ShardOrder::Delete { set })));
+    world.approve("amy", deletion).unwrap();
+    world.approve("ada", deletion).unwrap();
+    world.by("otto", create).unwrap();
+    assert_eq!(
+        world.approve("amy", change),
+        Err(Rejection::UnknownChange { change })
+    );
+}
+
+#[test]
 fn a_revocation_lapses_if_another_lease_gets_its_id() {
     let mut world = governed();
     let level = quorate_types::FeatureLevel(3);
