@@ -338,6 +338,12 @@ impl<W: Clone> KvWatches<W> {
         }
     }
 
+    /// How many watches a stream has.
+    #[must_use]
+    pub fn watch_count(&self, stream: KvStreamId) -> usize {
+        self.streams.get(&stream).map_or(0, |it| it.watches.len())
+    }
+
     /// Whether to read further requests of a stream's client. This limits the answers that wait for
     /// it.
     #[must_use]

@@ -110,7 +110,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             && self.accepted_at.elapsed() >= SEND_AWAY_AGE
         {
             if let Some(address) = self.address {
-                gate.note_sent_away(address.ip());
+                gate.note_sent_away(address.ip(), &request);
             }
             self.send_away.cancel();
         }
@@ -285,15 +285,18 @@ async fn serve(
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
     let (address, accepted_at) = (stream.peer_addr().ok(), Instant::now());
-    if let Some((gate, address)) = routes.gate.as_ref().zip(address) {
-        gate.delay_redial(address.ip()).await;
-    }
+    // Only for HTTP/2, so that no probe waits.
+    let delay_redial = async {
+        if let Some((gate, address)) = routes.gate.as_ref().zip(address) {
+            gate.delay_redial(address.ip()).await;
+        }
+    };
     let service = |principal| Service {
         principal,
         address,
         meter: Meter::new(Arc::clone(&routes.admission), pacer),
         slot,
-        routes,
+        routes: Arc::clone(&routes),
         accepted_at,
         send_away,
     };
@@ -301,12 +304,19 @@ async fn serve(
         Some(tls) => {
             let handshake = Paced::new(pacer.lane()).run(tls.accept(stream));
             let stream = timeout(FIRST_BYTE_TIMEOUT, handshake).await??;
+            if stream.get_ref().1.alpn_protocol() == Some(b"h2") {
+                delay_redial.await;
+            }
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
             serve_http(Socket::new(stream, pacer, place), service(principal)).await
         }
         None => {
-            if timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut [0])).await?? == 0 {
+            let mut first = [0; 3];
+            if timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut first)).await?? == 0 {
                 return Ok(());
+            }
+            if first == *b"PRI" {
+                delay_redial.await;
             }
             let principal = crate::tls::anonymous();
             serve_http(Socket::new(stream, pacer, place), service(principal)).await

@@ -67,7 +67,11 @@ impl Etcd {
                 id: id.0,
                 name: member.name.clone(),
                 peer_ur_ls: Self::urls(self.api.tls.peer, &member.peer_address),
-                client_ur_ls: Self::urls(self.api.tls.client, &member.client_address),
+                // Clients that sync their endpoints would add a server that refuses their calls.
+                client_ur_ls: match configuration.is_witness(*id) {
+                    true => Vec::new(),
+                    false => Self::urls(self.api.tls.client, &member.client_address),
+                },
                 is_learner: !configuration.is_voter(*id),
             })
             .collect()

@@ -17,17 +17,15 @@ use tonic::codegen::Service;
 
 use super::redials::{REDIAL_DELAY, Redials};
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
-use crate::contact::{Contact, LEASE_PATIENCE, NO_LEADER_TIME};
+use crate::contact::{Contact, NO_LEADER_TIME};
 use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
 const KV: &str = "/etcdserverpb.KV/";
 const LEASE: &str = "/etcdserverpb.Lease/";
+const LOGIN: &str = "/etcdserverpb.Auth/Authenticate";
 /// What a client waits for before its keep-alives flow. etcd's Go client logs in for each stream.
-const BEFORE_KEEP_ALIVES: [&str; 2] = [
-    "/etcdserverpb.Auth/Authenticate",
-    "/etcdserverpb.Lease/LeaseKeepAlive",
-];
+const BEFORE_KEEP_ALIVES: [&str; 2] = [LOGIN, "/etcdserverpb.Lease/LeaseKeepAlive"];
 
 /// The checks before each call, and the services that are called most.
 #[derive(Clone)]
@@ -57,24 +55,28 @@ impl Gate {
         path.starts_with(KV) || path.starts_with(LEASE)
     }
 
-    /// Whether this is a call on which leases depend, at a server that is cut off.
-    pub(crate) fn strands_leases(&self, path: &str) -> bool {
-        BEFORE_KEEP_ALIVES.contains(&path) && self.etcd.api.contact.check(LEASE_PATIENCE).is_err()
+    /// Whether this server is cut off, lags, or is a witness.
+    fn is_unfit_for_leases(&self) -> bool {
+        self.etcd.api.contact.is_unfit_for_leases() || witness::refusal(&self.etcd.api).is_some()
     }
 
-    /// Notes that a client was told to connect anew.
-    pub(crate) fn note_sent_away(&self, host: IpAddr) {
-        if self.etcd.api.publisher.version().state.auth().is_enabled() {
+    /// Whether this is a call on which leases depend, at a server that may refuse it.
+    pub(crate) fn strands_leases(&self, path: &str) -> bool {
+        BEFORE_KEEP_ALIVES.contains(&path) && self.is_unfit_for_leases()
+    }
+
+    /// Notes that the client of this request was told to connect anew.
+    pub(crate) fn note_sent_away<B>(&self, host: IpAddr, request: &Request<B>) {
+        if request.uri().path() == LOGIN || caller::shows_token(request.headers()) {
             self.redials.expect(host, Instant::now());
         }
     }
 
-    /// Delays the new connection of a client that was sent away, until this server has a leader.
+    /// Delays the new connection of a client that was sent away, while this server is unfit.
     pub(crate) async fn delay_redial(&self, host: IpAddr) {
         if self.redials.is_expected(host, Instant::now()) {
-            let has_leader = |it: &Contact| it.check(LEASE_PATIENCE).is_ok();
-            let delay = tokio::time::sleep(REDIAL_DELAY);
-            self.etcd.api.contact.unless(has_leader, delay).await;
+            let (contact, delay) = (&self.etcd.api.contact, tokio::time::sleep(REDIAL_DELAY));
+            contact.unless(|_| !self.is_unfit_for_leases(), delay).await;
         }
     }
 

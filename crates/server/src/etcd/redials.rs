@@ -1,4 +1,4 @@
-//! Recognises the clients that connect again after a server without a leader has sent them away.
+//! Recognises the clients that connect again after a server that is unfit has sent them away.
 //!
 //! etcd's Go client logs in before each stream of keep-alives, and takes its endpoints in turn. With
 //! two, all logins would reach the healthy server, and all streams the other. While its new

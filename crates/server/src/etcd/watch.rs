@@ -112,7 +112,6 @@ impl Etcd {
         stream: &KvStream,
         mut requests: Streaming<pb::WatchRequest>,
     ) -> Status {
-        let mut watches = 0_usize;
         while let Some(request) = requests.next().await {
             let union = match request {
                 Ok(request) => request.request_union,
@@ -120,8 +119,7 @@ impl Etcd {
             };
             match union {
                 Some(pb::watch_request::RequestUnion::CreateRequest(create)) => {
-                    watches += 1;
-                    let is_heavy = watches > MANY_WATCHES;
+                    let is_heavy = stream.watch_count() >= MANY_WATCHES;
                     if let Err(refusal) = self.api.calls.admission.check_stream(is_heavy) {
                         return errors::of_refused_stream(refusal);
                     }
@@ -137,7 +135,6 @@ impl Etcd {
                     }
                 }
                 Some(pb::watch_request::RequestUnion::CancelRequest(cancel)) => {
-                    watches = watches.saturating_sub(1);
                     stream.cancel(cancel.watch_id);
                 }
                 Some(pb::watch_request::RequestUnion::ProgressRequest(_)) => stream.ask_progress(),

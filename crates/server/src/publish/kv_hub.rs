@@ -196,6 +196,10 @@ impl KvStream {
         self.hub.lock().settle(caught)
     }
 
+    pub(crate) fn watch_count(&self) -> usize {
+        self.hub.lock().watch_count(self.id)
+    }
+
     /// Waits until the other end has taken enough answers.
     pub(crate) async fn room(&self) {
         while !self.hub.lock().has_room(self.id) {
