@@ -30,6 +30,7 @@ mod errors;
 mod gate;
 mod gateway;
 mod group_history;
+mod keep_alives;
 mod kv;
 mod lease;
 mod lease_ids;

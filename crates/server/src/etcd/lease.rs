@@ -23,12 +23,9 @@ use crate::publish::Version;
 
 /// etcd's limit for TTLs, in seconds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
-/// Concurrent keep-alives of one stream. Answers keep their order, unless a lease is ending.
-const KEEP_ALIVES_TOGETHER: usize = 256;
 /// How long to wait until it is known whether a session ends, in steps of [`ENDING_STEP`]. That
-/// takes an apply, which may be slow, so later answers pass this one after a few steps.
+/// takes an apply, which may be slow.
 const ENDING_STEPS_MAX: usize = 1_200;
-const ENDING_STEPS_IN_ORDER: usize = 4;
 const ENDING_STEP: Duration = Duration::from_millis(50);
 /// Attempts to find an id that is free.
 const DRAWS_MAX: usize = 8;
@@ -111,17 +108,11 @@ impl Etcd {
         (self.api.contact.unless(is_cut_off, call).await).unwrap_or(Answer::Unknown)
     }
 
-    /// Keeps a lease alive and returns its TTL; 0 if there is no such lease, and `None` if it is
-    /// still ending after `steps`.
-    async fn keep_alive(
-        &self,
-        caller: &Caller,
-        id: i64,
-        steps: usize,
-    ) -> Result<Option<i64>, Status> {
-        for _ in 0..steps {
+    /// Keeps a lease alive and returns its TTL; 0 if there is no such lease.
+    async fn keep_alive(&self, caller: &Caller, id: i64) -> Result<i64, Status> {
+        for _ in 0..ENDING_STEPS_MAX {
             let Some(session) = self.session(caller, id).await? else {
-                return Ok(Some(0));
+                return Ok(0);
             };
             if !caller.has_ownerless_leases
                 && self.api.publisher.version().state.is_ownerless(session)
@@ -132,13 +123,13 @@ impl Etcd {
                 tokio::spawn(async move { api.propose_as(user, adopt).await });
             }
             match self.renew(session).await {
-                Answer::KeptAlive { ttl_ms, .. } => return Ok(Some(seconds(ttl_ms))),
+                Answer::KeptAlive { ttl_ms, .. } => return Ok(seconds(ttl_ms)),
                 // This server may lag, and show a lease that ended and whose id was granted again.
                 Answer::SessionGone { .. } => {
                     let now = self.newest_unless_lagging().await?;
                     let found = now.state.session(session.id);
                     if found.is_none_or(|found| found.key == session) {
-                        return Ok(Some(0));
+                        return Ok(0);
                     }
                 }
                 Answer::Refused(Refusal::SessionEnding) => tokio::time::sleep(ENDING_STEP).await,
@@ -147,7 +138,7 @@ impl Etcd {
                 other => unreachable!("a keep-alive was answered with {other:?}"),
             }
         }
-        Ok(None)
+        Err(errors::timed_out())
     }
 
     /// Milliseconds until a session expires, from the leader's memory.
@@ -220,44 +211,16 @@ impl Lease for Etcd {
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let caller = self.caller(&request)?;
         let shared = Arc::new((self.clone(), caller));
-        let answers = request.into_inner().map(move |request| {
+        let ids = request.into_inner().map(|it| it.map(|it| it.id));
+        let answers = super::keep_alives::answer_all(ids, move |id| {
             let shared = Arc::clone(&shared);
             async move {
-                let id = request?.id;
                 let (etcd, caller) = &*shared;
-                let ttl = match etcd.keep_alive(caller, id, ENDING_STEPS_IN_ORDER).await {
-                    // Answer the known leases first: the client may have no other server.
-                    Err(status) if errors::is_behind(&status) => None,
-                    answered => answered?,
-                };
-                Ok::<_, Status>((shared, id, ttl))
+                let ttl = etcd.keep_alive(caller, id).await?;
+                let header = Some(etcd.header(etcd.revision_now()));
+                Ok(pb::LeaseKeepAliveResponse { header, id, ttl })
             }
         });
-        let answers = answers.buffered(KEEP_ALIVES_TOGETHER).map(|tried| {
-            async move {
-                let (shared, id, mut ttl) = tried?;
-                let (etcd, caller) = &*shared;
-                if ttl.is_none() {
-                    // Boxing this rare wait keeps the future of every other answer small.
-                    ttl = Box::pin(etcd.keep_alive(caller, id, ENDING_STEPS_MAX)).await?;
-                }
-                let ttl = ttl.ok_or_else(errors::timed_out)?;
-                Ok(pb::LeaseKeepAliveResponse {
-                    header: Some(etcd.header(etcd.revision_now())),
-                    id,
-                    ttl,
-                })
-            }
-        });
-        // The first error ends the stream, as in etcd.
-        let mut failed = false;
-        let answers = answers.buffer_unordered(KEEP_ALIVES_TOGETHER).take_while(
-            move |answer: &Result<_, Status>| {
-                let go_on = !failed;
-                failed |= answer.is_err();
-                std::future::ready(go_on)
-            },
-        );
         Ok(Response::new(Box::pin(answers)))
     }
 
