@@ -517,19 +517,23 @@ impl State {
             mut keys,
         } = found;
         while !changes.is_empty() || !moves.is_empty() || !keys.is_empty() {
+            let mut bytes = 0;
             // One order can skip thousands of steps.
             let mut item = match self.has_planners() {
-                true => take_some(&mut changes, |change| match change {
+                true => take_some(&mut changes, &mut bytes, |change| match change {
                     Change::Step { what, .. } => what.as_stored().len(),
                     _ => 0,
                 }),
                 false => std::mem::take(&mut changes),
             };
-            item.extend(take_some(&mut keys, |change| match change {
+            item.extend(take_some(&mut keys, &mut bytes, |change| match change {
                 Change::Key { key, .. } => key.len(),
                 _ => 0,
             }));
-            let some = take_some(&mut moves, |found| found.group.as_str().len());
+            if !self.has_planners() {
+                bytes = 0; // level 2 gives keys and tenures the whole limit each
+            }
+            let some = take_some(&mut moves, &mut bytes, |found| found.group.as_str().len());
             if !some.is_empty() {
                 item.push(Change::Tenures(Moves::pack(some, self.revision)));
             }
@@ -599,12 +603,11 @@ impl State {
     }
 }
 
-/// Takes as much as fits into an item.
-fn take_some<T>(all: &mut Vec<T>, name_bytes: impl Fn(&T) -> usize) -> Vec<T> {
-    let mut bytes = 0;
+/// Takes as much as fits into an item that has `bytes` already, and at least one.
+fn take_some<T>(all: &mut Vec<T>, bytes: &mut usize, name_bytes: impl Fn(&T) -> usize) -> Vec<T> {
     let mut fits = |one: &T| {
-        bytes += name_bytes(one) + 16;
-        bytes <= NAME_BYTES_TOGETHER
+        *bytes += name_bytes(one) + 16;
+        *bytes <= NAME_BYTES_TOGETHER
     };
     let count = all.iter().take_while(|one| fits(one)).count().max(1);
     let rest = all.split_off(count.min(all.len()));

@@ -132,3 +132,34 @@ fn an_election_at_a_deadline_is_not_by_the_user_of_the_next_order() {
     assert_eq!(order.by.as_str(), "otto");
     assert!(matches!(order.changes[..], [Change::Ordered { .. }]));
 }
+
+#[test]
+fn keys_and_tenures_of_one_item_fit_into_a_message_together() {
+    let mut world = recorded();
+    world.raise(3);
+    let node = world.open("n1");
+    let names = Vec::from_iter((0..7_000).map(|it| group(&format!("{it:x<450}"))));
+    let groups = names.iter().map(|it| (it.clone(), plain())).collect();
+    world.apply(Command::CreateGroups { groups }).unwrap();
+    let groups = names
+        .into_iter()
+        .map(|it| (it, Default::default()))
+        .collect();
+    world
+        .apply(Command::Contend {
+            session: node,
+            groups,
+        })
+        .unwrap();
+    let change = AccessChange::RecordKeys {
+        prefix: String::new(),
+        is_on: true,
+    };
+    world.request_as(2, Command::Access { change }).unwrap();
+    world
+        .apply(Command::CloseSession { session: node })
+        .unwrap();
+    let sizes = Vec::from_iter(items(&world).iter().map(|it| it.encode().len()));
+    assert!(sizes.iter().sum::<usize>() > 6_000_000, "{sizes:?}");
+    assert!(sizes.iter().all(|it| *it < 4_000_000), "{sizes:?}");
+}
