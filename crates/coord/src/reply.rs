@@ -278,9 +278,7 @@ pub enum Rejection {
         from: AccessRole,
     },
     /// No such change waits for approvals, or no longer.
-    #[error(
-        "no change {change} waits for approvals: it was made, rejected, or not approved in time"
-    )]
+    #[error("no change {change} waits for approvals: it was made or rejected, or has lapsed")]
     UnknownChange {
         /// Its number.
         change: ChangeNumber,

@@ -396,6 +396,14 @@ pub(crate) async fn guard(
     };
     let (status, kind, message) = match refused {
         Refused::Unknown => return crate::http::unknown_path(is_grpc),
+        Refused::Stranger if caller_of(&request) != crate::tls::anonymous() => (
+            StatusCode::UNAUTHORIZED,
+            ApiErrorKind::PermissionDenied,
+            format!(
+                "access control is on, and the certificate's name {:?} is no user",
+                caller_of(&request)
+            ),
+        ),
         Refused::Stranger => (
             StatusCode::UNAUTHORIZED,
             ApiErrorKind::PermissionDenied,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_client::api::{AccessChange, AccessList, ApprovalRule, RequiredApproval, UserRole};
-use quorate_client::{AccessGrant, AccessRole, Action};
+use quorate_client::{AccessGrant, AccessRole, Action, Client};
 use quorate_types::Principal;
 use serde::Serialize;
 
@@ -150,12 +150,7 @@ impl AccessArgs {
                 let (user, role, on) = (&args.user, args.role, reach(&args.prefix));
                 context.done(&done, &format!("`{user}` is {role} of {on}"))
             }
-            Verb::Revoke(args) => {
-                let change = AccessChange::Revoke(args.role()?);
-                let done = client.change_access(change).await?;
-                let (user, role, on) = (&args.user, args.role, reach(&args.prefix));
-                context.done(&done, &format!("`{user}` is no longer {role} of {on}"))
-            }
+            Verb::Revoke(args) => revoke(context, &client, args.role()?).await,
             Verb::List => list(context, &client.list_access().await?),
             Verb::Check {
                 user: name,
@@ -182,7 +177,7 @@ impl AccessArgs {
                 let done = client.change_access(change).await?;
                 let said = match rule {
                     Some(rule) => format!("{action} needs {}", needed(&rule)),
-                    None => format!("{action} needs no approval"),
+                    None => format!("{action} needs no approval, unless another rule covers it"),
                 };
                 if rule.is_some() && client.list_access().await.is_ok_and(|it| !it.enabled) {
                     output::note("note: the rule counts only after `quorate access enable`");
@@ -244,6 +239,40 @@ impl AccessArgs {
             }
         }
     }
+}
+
+/// Takes a grant away, and says if the user keeps its rights for another reason.
+async fn revoke(context: &Context, client: &Client, role: UserRole) -> anyhow::Result<u8> {
+    let done = client
+        .change_access(AccessChange::Revoke(role.clone()))
+        .await?;
+    let UserRole { user, grant } = role;
+    let mut said = format!(
+        "`{user}` is no longer {} of {}",
+        grant.role,
+        reach(&grant.prefix)
+    );
+    // No other role includes `admin`, and the caller may have revoked its own.
+    if grant.role == AccessRole::Admin {
+        return context.done(&done, &said);
+    }
+    let doing = "the grant is revoked; look for others that give the same rights";
+    let list = client.list_access().await.context(doing)?;
+    let covers = |it: &&UserRole| {
+        let is_enough = grant.role == AccessRole::Viewer || it.grant.includes(grant.role);
+        it.user == user && is_enough && it.grant.reaches(Some(&grant.prefix))
+    };
+    if let Some(other) = list.roles.iter().find(covers) {
+        let (role, on) = (other.grant.role, reach(&other.grant.prefix));
+        said = format!("the grant is revoked, but `{user}` KEEPS its rights as {role} of {on}");
+        if context.format() == Format::Json {
+            output::note(format!("note: {said}"));
+        }
+    }
+    if !list.enabled {
+        output::note("note: roles count only after `quorate access enable`");
+    }
+    context.done(&done, &said)
 }
 
 #[derive(Serialize)]

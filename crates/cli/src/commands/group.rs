@@ -357,10 +357,14 @@ async fn delete(
     let done = client
         .delete_group(&name, if_revision.map(Revision))
         .await?;
-    context.done(
-        &done,
-        &format!("deleted group `{name}` at revision {}", done.revision),
-    )
+    let left = client.get_group(&name).await.ok();
+    let said = match left.is_some_and(|it| it.group.state.incarnation <= done.revision) {
+        true => {
+            format!("group `{name}` is being deleted: its holder may lead until it has stopped")
+        }
+        false => format!("deleted group `{name}` at revision {}", done.revision),
+    };
+    context.done(&done, &said)
 }
 
 fn optional_node(name: Option<&String>) -> anyhow::Result<Option<quorate_types::NodeName>> {

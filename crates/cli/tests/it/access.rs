@@ -207,3 +207,21 @@ fn a_restarted_server_refuses_nobody_for_rights_that_it_does_not_know_yet() {
     cluster.start_server(1);
     runtime.block_on(asked).unwrap().unwrap();
 }
+
+#[test]
+fn a_revocation_says_if_another_grant_gives_the_same_rights() {
+    let cluster = Cluster::start();
+    let access = |verb, role, prefix| cluster.run(&["access", verb, "db", role, prefix]).ok();
+    for (other, revoked, keeps) in [
+        (("node", "orders"), "node", true),
+        (("operator", "orders/"), "viewer", true),
+        (("operator", "orders/"), "node", false),
+        (("node", "orders/1"), "node", false),
+    ] {
+        access("grant", other.0, other.1);
+        access("grant", revoked, "orders/");
+        let said = access("revoke", revoked, "orders/");
+        assert_eq!(said.contains("KEEPS"), keeps, "{other:?}: {said}");
+        access("revoke", other.0, other.1);
+    }
+}

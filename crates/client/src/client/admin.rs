@@ -324,8 +324,13 @@ impl Client {
         node: &NodeName,
         admission: NodeAdmission,
     ) -> Result<Done, Error> {
+        let verb = match admission {
+            NodeAdmission::Draining => "drain",
+            NodeAdmission::Cordoned => "cordon",
+            _ => "admit",
+        };
         self.change(
-            &format!("admit node {node:?}"),
+            &format!("{verb} node {node:?}"),
             |api, mutation, timeout| async move {
                 api.admit_node(
                     AdmitNode {

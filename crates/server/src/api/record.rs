@@ -115,7 +115,7 @@ impl ApiState {
             let found = find(reader, &names, &request).map_err(|damaged| {
                 match reader.next_readable(damaged) {
                     Some(next) => format!(
-                        "item {damaged} cannot be read; --from-item {next} goes on after the damage"
+                        "item {damaged} cannot be read; a query or export with --from-item {next} goes on after the damage"
                     ),
                     None => format!("the items from {damaged} on cannot be read"),
                 }
@@ -230,7 +230,9 @@ impl ApiState {
         user: Principal,
         to: Option<quorate_types::ReplicaId>,
     ) {
-        if self.publisher.version().state.is_recorded() {
+        // Otherwise it is refused.
+        let may_lead = to.is_none_or(|it| self.membership.borrow().configuration.may_lead(it));
+        if may_lead && self.publisher.version().state.is_recorded() {
             let recording = self.propose_as(user, Command::Audit(AuditCommand::TransferLeader(to)));
             let _ = tokio::time::timeout(std::time::Duration::from_secs(1), recording).await;
         }

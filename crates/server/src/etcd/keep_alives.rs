@@ -16,6 +16,10 @@ const TOGETHER: usize = 256;
 const IN_ORDER_TIME: Duration = Duration::from_millis(200);
 
 /// Answers each lease id. The first error ends the stream, as in etcd.
+#[expect(
+    clippy::async_yields_async,
+    reason = "a late answer is awaited out of order"
+)]
 pub(super) fn answer_all<T, F: Future<Output = Result<T, Status>>>(
     ids: impl Stream<Item = Result<i64, Status>>,
     answer: impl Fn(i64) -> F + Clone,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_consensus::Role;
 use quorate_coord::kv::{AuthStore, KvError};
 use quorate_coord::{AlarmAction, AlarmKind, Command, FEATURE_LEVEL_FIRST, Reply};
-use quorate_replica::{Refusal, Request as Call, Response as Answer};
+use quorate_replica::{Request as Call, Response as Answer};
 use quorate_types::ReplicaId;
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::maintenance_server::Maintenance;
@@ -249,9 +249,6 @@ impl Maintenance for Etcd {
         let to = ReplicaId(request.get_ref().target_id);
         if self.api.role.borrow().role != Role::Leader {
             return Err(Status::failed_precondition("etcdserver: not leader"));
-        }
-        if !self.api.membership.borrow().configuration.is_voter(to) {
-            return Err(errors::of_refusal(Refusal::BadTransfer));
         }
         self.api.record_transfer(caller.sharer(), Some(to)).await;
         match self
