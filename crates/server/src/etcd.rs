@@ -61,7 +61,7 @@ pub(crate) use compaction::compact_forever;
 pub(crate) use errors::{
     behind, not_served, of_auth as refused_by_auth, of_refusal, of_refused_stream,
 };
-pub(crate) use gate::Gate;
+pub(crate) use gate::{Gate, SendAway};
 pub use gateway::json_paths;
 pub(crate) use group_history::trim_group_history_forever;
 pub(crate) use maintenance::alarm_name;

@@ -50,7 +50,7 @@ use self::socket::Socket;
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
-use crate::etcd::{Etcd, Gate};
+use crate::etcd::{Etcd, Gate, SendAway};
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
 use crate::tls::{Names, Port};
@@ -87,13 +87,29 @@ pub(crate) struct Routes {
 /// Serves the calls of one connection.
 struct Service {
     principal: Principal,
-    address: Option<SocketAddr>,
+    connection: Arc<Connection>,
     routes: Arc<Routes>,
     meter: Arc<Meter>,
     slot: Arc<Slot>,
+}
+
+struct Connection {
+    address: Option<SocketAddr>,
     accepted_at: Instant,
     /// Lets the calls under way finish, and has the client connect anew for further ones.
-    send_away: CancellationToken,
+    closing: CancellationToken,
+}
+
+impl Connection {
+    /// Behind a load balancer, only a new connection reaches another server.
+    fn send_away(&self, gate: &Gate, why: SendAway) {
+        if self.accepted_at.elapsed() >= SEND_AWAY_AGE {
+            if let Some(address) = self.address {
+                gate.note_sent_away(address.ip(), why);
+            }
+            self.closing.cancel();
+        }
+    }
 }
 
 impl hyper::service::Service<Request<Incoming>> for Service {
@@ -104,28 +120,23 @@ impl hyper::service::Service<Request<Incoming>> for Service {
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
-        // Behind a load balancer, only a new connection reaches another server.
-        if let Some(gate) = &routes.gate
-            && gate.strands_leases(request.uri().path())
-            && self.accepted_at.elapsed() >= SEND_AWAY_AGE
-        {
-            if let Some(address) = self.address {
-                gate.note_sent_away(address.ip(), &request);
-            }
-            self.send_away.cancel();
-        }
         let origin = Origin {
-            address: self.address,
+            address: self.connection.address,
             timeout: timeout_of(request.headers()),
             is_json: !access::is_grpc(request.headers()),
         };
+        let connection = Arc::clone(&self.connection);
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
             Box::pin(async move {
-                match &routes.gate {
+                let response = match &routes.gate {
                     Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
                     _ => routes.router.clone().call(request).await.into_response(),
+                };
+                if let Some((gate, why)) = routes.gate.as_ref().zip(response.extensions().get()) {
+                    connection.send_away(gate, *why);
                 }
+                response
             })
         };
         let kind = Kind::of(request.uri().path());
@@ -293,12 +304,14 @@ async fn serve(
     };
     let service = |principal| Service {
         principal,
-        address,
+        connection: Arc::new(Connection {
+            address,
+            accepted_at,
+            closing: send_away,
+        }),
         meter: Meter::new(Arc::clone(&routes.admission), pacer),
         slot,
         routes: Arc::clone(&routes),
-        accepted_at,
-        send_away,
     };
     match tls {
         Some(tls) => {
@@ -328,7 +341,7 @@ async fn serve_http<S>(socket: Socket<S>, service: Service) -> Result<(), BoxErr
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let (builder, send_away) = (limits::builder(), service.send_away.clone());
+    let (builder, send_away) = (limits::builder(), service.connection.closing.clone());
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket), service);
     let serving = async {
         let mut connection = std::pin::pin!(connection);

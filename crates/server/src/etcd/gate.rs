@@ -17,7 +17,7 @@ use tonic::codegen::Service;
 
 use super::redials::{REDIAL_DELAY, Redials};
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
-use crate::contact::{Contact, NO_LEADER_TIME};
+use crate::contact::{Contact, LEASE_PATIENCE, NO_LEADER_TIME};
 use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
@@ -26,6 +26,12 @@ const LEASE: &str = "/etcdserverpb.Lease/";
 const LOGIN: &str = "/etcdserverpb.Auth/Authenticate";
 /// What a client waits for before its keep-alives flow. etcd's Go client logs in for each stream.
 const BEFORE_KEEP_ALIVES: [&str; 2] = [LOGIN, "/etcdserverpb.Lease/LeaseKeepAlive"];
+
+/// Marks the response to a client whose leases need another server.
+#[derive(Clone, Copy)]
+pub(crate) struct SendAway {
+    has_password: bool,
+}
 
 /// The checks before each call, and the services that are called most.
 #[derive(Clone)]
@@ -55,19 +61,9 @@ impl Gate {
         path.starts_with(KV) || path.starts_with(LEASE)
     }
 
-    /// Whether this server is cut off, lags, or is a witness.
-    fn is_unfit_for_leases(&self) -> bool {
-        self.etcd.api.contact.is_unfit_for_leases() || witness::refusal(&self.etcd.api).is_some()
-    }
-
-    /// Whether this is a call on which leases depend, at a server that may refuse it.
-    pub(crate) fn strands_leases(&self, path: &str) -> bool {
-        BEFORE_KEEP_ALIVES.contains(&path) && self.is_unfit_for_leases()
-    }
-
-    /// Notes that the client of this request was told to connect anew.
-    pub(crate) fn note_sent_away<B>(&self, host: IpAddr, request: &Request<B>) {
-        if request.uri().path() == LOGIN || caller::shows_token(request.headers()) {
+    /// Notes that a client was told to connect anew.
+    pub(crate) fn note_sent_away(&self, host: IpAddr, why: SendAway) {
+        if why.has_password {
             self.redials.expect(host, Instant::now());
         }
     }
@@ -75,8 +71,12 @@ impl Gate {
     /// Delays the new connection of a client that was sent away, while this server is unfit.
     pub(crate) async fn delay_redial(&self, host: IpAddr) {
         if self.redials.is_expected(host, Instant::now()) {
-            let (contact, delay) = (&self.etcd.api.contact, tokio::time::sleep(REDIAL_DELAY));
-            contact.unless(|_| !self.is_unfit_for_leases(), delay).await;
+            let api = &self.etcd.api;
+            let is_fit =
+                |it: &Contact| !it.is_unfit_for_leases() && witness::refusal(api).is_none();
+            api.contact
+                .unless(is_fit, tokio::time::sleep(REDIAL_DELAY))
+                .await;
         }
     }
 
@@ -103,9 +103,24 @@ impl Gate {
         if !BEFORE_KEEP_ALIVES.contains(&request.uri().path()) {
             return self.check_and_serve(request, serve).await;
         }
-        let served = Box::pin(self.check_and_serve(request, serve));
-        let served = (self.etcd.api.contact).unless(Contact::is_unfit_for_leases, served);
-        (served.await).unwrap_or_else(|| errors::behind().into_http())
+        let has_password = request.uri().path() == LOGIN || caller::shows_token(request.headers());
+        let (api, served) = (
+            &self.etcd.api,
+            Box::pin(self.check_and_serve(request, serve)),
+        );
+        let served = api
+            .contact
+            .unless(Contact::is_unfit_for_leases, served)
+            .await;
+        // Without a leader, a stream opens, but its keep-alives fail.
+        let is_refused = served.is_none()
+            || api.contact.check(LEASE_PATIENCE).is_err()
+            || witness::refusal(api).is_some();
+        let mut response = served.unwrap_or_else(|| errors::behind().into_http());
+        if is_refused {
+            response.extensions_mut().insert(SendAway { has_password });
+        }
+        response
     }
 
     async fn check_and_serve(
