@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use quorate_coord::{CONTRACT_VERSIONS, Command, DirectiveCursor, Place, Reply, RequestKey};
 use quorate_replica::{Request, Response};
-use quorate_types::{Action, ContractVersion, RequestId, Revision, SessionKey};
+use quorate_types::{Action, ContractVersion, Principal, RequestId, Revision, SessionKey};
 use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, NodeDown, NodeUp, SessionDown};
 use tokio::sync::mpsc;
 use tokio_stream::StreamExt;
@@ -243,17 +243,7 @@ async fn resume(
     }
     match version.state.session(session.id) {
         Some(found) if found.key == session => {
-            let is_owner = found.principal == caller.principal;
-            // It was opened before access control was turned on.
-            let is_adopted =
-                version.state.is_guarded() && found.principal == crate::tls::anonymous();
-            // Once authentication is off, a user with a password cannot say who it is.
-            let auth = version.state.auth();
-            let cannot_log_in = !auth.is_enabled()
-                && auth
-                    .user(found.principal.as_str())
-                    .is_some_and(|it| it.password.is_some());
-            if is_owner || is_adopted || cannot_log_in {
+            if may_resume(&version.state, &found.principal, &caller.principal) {
                 return Ok(Some(session));
             }
             Err(ApiError::new(
@@ -266,6 +256,19 @@ async fn resume(
         }
         _ => Ok(None),
     }
+}
+
+/// Without access control, only certificates keep callers apart: a password names its user just
+/// while authentication is on and the token lasts.
+fn may_resume(state: &quorate_coord::State, owner: &Principal, caller: &Principal) -> bool {
+    let anonymous = crate::tls::anonymous();
+    let may_change = |name: &Principal| {
+        let user = state.auth().user(name.as_str());
+        *name == anonymous || user.is_some_and(|it| it.password.is_some())
+    };
+    owner == caller
+        || *owner == anonymous
+        || !state.is_guarded() && (may_change(owner) || may_change(caller))
 }
 
 /// The next item for the node.
