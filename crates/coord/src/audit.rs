@@ -29,7 +29,7 @@ use crate::command::{Command, Envelope, RequestKey};
 use crate::context::Context;
 use crate::event::Event;
 use crate::groups::keys::GROUP_KEYS_PREFIX;
-use crate::kv::KvChange;
+use crate::kv::{KvCaller, KvChange};
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
@@ -469,6 +469,9 @@ impl State {
             Command::Auth { caller, .. } if self.has_planners() => caller.as_ref(),
             _ => None,
         };
+        if self.has_planners() && user == Some(&KvCaller::server()) {
+            return servers();
+        }
         let named = |user: &str| match Principal::new(user) {
             // etcd's API takes any name, and this user must not pass for `anonymous`.
             Err(_) if self.has_planners() => {

@@ -357,8 +357,11 @@ async fn delete(
     let done = client
         .delete_group(&name, if_revision.map(Revision))
         .await?;
-    let left = client.get_group(&name).await.ok();
-    let said = match left.is_some_and(|it| it.group.state.incarnation <= done.revision) {
+    let may_remain = match client.get_group(&name).await {
+        Ok(left) => left.group.state.incarnation <= done.revision,
+        Err(error) => error.api_kind() != Some(ApiErrorKind::UnknownGroup),
+    };
+    let said = match may_remain {
         true => {
             format!("group `{name}` is being deleted: its holder may lead until it has stopped")
         }

@@ -21,6 +21,17 @@ pub struct KvCaller {
     pub auth_revision: u64,
 }
 
+impl KvCaller {
+    /// A server itself, with the rights of root. No client has this revision.
+    #[must_use]
+    pub fn server() -> Self {
+        Self {
+            user: super::ROOT.to_owned(),
+            auth_revision: u64::MAX,
+        }
+    }
+}
+
 /// A key with its value and numbers.
 #[derive(Clone, Debug, Default)]
 pub struct KeyValue {

@@ -178,15 +178,14 @@ impl Auth for Etcd {
                 .matches(&name, password, stored.flatten())
                 .await?
         {
-            tracing::info!(user = name, "a user failed to authenticate");
             // An unknown name may be a password in the wrong field.
             let user = auth
                 .user(&name)
                 .and_then(|_| quorate_types::Principal::new(&name).ok());
-            self.api.note_denied(
-                &user.unwrap_or_else(crate::tls::anonymous),
-                "a login with a wrong name or password",
-            );
+            let user = user.unwrap_or_else(crate::tls::anonymous);
+            tracing::info!(user = user.as_str(), "a user failed to authenticate");
+            self.api
+                .note_denied(&user, "a login with a wrong name or password");
             return Err(if has_no_password {
                 no_password()
             } else {

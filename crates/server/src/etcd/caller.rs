@@ -111,10 +111,7 @@ impl Caller {
     pub(crate) fn own() -> Self {
         Self {
             principal: crate::tls::anonymous(),
-            user: Some(KvCaller {
-                user: ROOT.to_owned(),
-                auth_revision: u64::MAX,
-            }),
+            user: Some(KvCaller::server()),
             min_revision: 0,
             has_ownerless_leases: false,
             credential: Credential::Own,

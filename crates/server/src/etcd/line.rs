@@ -317,6 +317,16 @@ impl Etcd {
         }
     }
 
+    /// Repeats a command until it is applied or refused for good. Returns whether it was applied.
+    async fn insist(&self, caller: &Caller, command: Command) -> bool {
+        loop {
+            match self.apply(caller, command.clone()).await {
+                Err(status) if is_passing(&status) => tokio::time::sleep(LOOK_AGAIN).await,
+                answered => return answered.is_ok(),
+            }
+        }
+    }
+
     /// Waits for a version that has a key-value revision.
     async fn reached(&self, revision: u64) {
         let mut changes = self.api.publisher.changes();
@@ -475,24 +485,30 @@ impl Withdraw {
 
 impl Drop for Withdraw {
     fn drop(&mut self) {
-        let command = match (self.own_lease, &self.place) {
+        let (etcd, caller) = (self.etcd.clone(), self.caller.clone());
+        let deletion = self.place.take().map(|place| {
+            let entered = CompareTarget::Mod(convert::signed(place.entered));
+            withdrawal(&place.key, entered)
+        });
+        let command = match (self.own_lease, deletion.clone()) {
             (Some(lease), _) => Command::RevokeLease {
-                caller: self.caller.user.clone(),
+                caller: caller.user.clone(),
                 id: lease.id.0,
             },
-            (None, Some(place)) => Command::Kv {
-                caller: self.caller.user.clone(),
-                op: withdrawal(
-                    &place.key,
-                    CompareTarget::Mod(convert::signed(place.entered)),
-                ),
+            (None, Some(op)) => Command::Kv {
+                caller: caller.user.clone(),
+                op,
             },
             (None, None) => return,
         };
-        let (etcd, caller) = (self.etcd.clone(), self.caller.clone());
         tokio::spawn(tokio::time::timeout(WITHDRAWAL_TIMEOUT, async move {
-            while (etcd.apply(&caller, command.clone()).await).is_err_and(|it| is_passing(&it)) {
-                tokio::time::sleep(LOOK_AGAIN).await;
+            // The caller's token or right may have ended, and its key would block the queue.
+            if !etcd.insist(&caller, command).await
+                && let Some(op) = deletion
+            {
+                let own = Caller::own();
+                let caller = own.user.clone();
+                etcd.insist(&own, Command::Kv { caller, op }).await;
             }
         }));
     }

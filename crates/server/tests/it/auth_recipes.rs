@@ -428,6 +428,9 @@ async fn a_waiter_whose_right_has_ended_does_not_get_the_lock() {
     root.auth().user_revoke_role(revoke).await.unwrap();
     root.revoke_lease(1).await.unwrap();
     check(waiting.await.unwrap(), DENIED);
+    // Its key does not block the next one until its lease ends, which takes a minute.
+    let next = tokio::time::timeout(PATIENCE, lock(&root, "l", 0)).await;
+    next.unwrap().unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
