@@ -79,21 +79,24 @@ impl Keeper {
         let mut scrubbed = Instant::now();
         while view.readable.wait_for(|items| *items > 0).await.is_ok() {
             let since = Instant::now();
-            let round = self.round(api.contact.has_caught_up()).await;
+            let has_caught_up = api.contact.has_caught_up();
+            let round = self.round(has_caught_up).await;
             let has_tried_all = round.is_ok() && self.fetcher.silent.is_empty();
             let is_whole = round.unwrap_or_else(|error| {
                 tracing::error!(%error, "cannot write the audit log's folder `record`");
                 false
             });
             view.whole_at.send_replace(is_whole.then_some(since));
-            api.metrics.audit_damaged.set(f64::from(!is_whole));
-            if view.is_damaged.send_replace(!is_whole) && is_whole {
+            // A replay may not have reached the retention that explains missing files.
+            let is_damaged = !is_whole && has_caught_up;
+            api.metrics.audit_damaged.set(f64::from(is_damaged));
+            if view.is_damaged.send_replace(is_damaged) && is_whole {
                 tracing::info!("the audit log is whole again");
             }
             // Damage that nobody can repair must not keep a processor busy.
             sleep(since.elapsed().clamp(PAUSE_MIN, CHECK_INTERVAL)).await;
             let pause =
-                CHECK_INTERVAL.max(since.elapsed() * 4 * u32::from(!is_whole && has_tried_all));
+                CHECK_INTERVAL.max(since.elapsed() * 4 * u32::from(is_damaged && has_tried_all));
             let is_alarmed = tokio::select! {
                 alarmed = timeout(pause, view.alarm.notified()) => alarmed.is_ok(),
                 () = view.check_due.notified() => false,

@@ -295,6 +295,9 @@ pub(super) async fn show(
             return Err(leaders::unknown("it has no such item before it"));
         }
         None if context.format() == Format::Table => output::line(match log.is_on {
+            _ if log.complete_from > when.from_item => {
+                "the items that are kept have nothing about it"
+            }
             _ if when.from_item > 0 => "nothing was recorded about it from that item on",
             true => "nothing was recorded about it",
             false => "nothing was recorded about it: `quorate audit on` turns the audit log on",
