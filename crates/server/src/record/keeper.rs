@@ -15,6 +15,7 @@ use super::exchange::{Exchange, Fetcher};
 use super::retention::{delete_expired, expired_at_level2};
 use crate::api::ApiState;
 use crate::clock;
+use crate::contact::NO_LEADER_TIME;
 use crate::threads::record::Recorder;
 
 /// How often files that have changed are checked.
@@ -80,6 +81,7 @@ impl Keeper {
         while view.readable.wait_for(|items| *items > 0).await.is_ok() {
             let since = Instant::now();
             let has_caught_up = api.contact.has_caught_up();
+            let is_replaying = !has_caught_up && api.contact.check(NO_LEADER_TIME).is_ok();
             let round = self.round(has_caught_up).await;
             let has_tried_all = round.is_ok() && self.fetcher.silent.is_empty();
             let is_whole = round.unwrap_or_else(|error| {
@@ -88,7 +90,7 @@ impl Keeper {
             });
             view.whole_at.send_replace(is_whole.then_some(since));
             // A replay may not have reached the retention that explains missing files.
-            let is_damaged = !is_whole && has_caught_up;
+            let is_damaged = !is_whole && !is_replaying;
             api.metrics.audit_damaged.set(f64::from(is_damaged));
             if view.is_damaged.send_replace(is_damaged) && is_whole {
                 tracing::info!("the audit log is whole again");
