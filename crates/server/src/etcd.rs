@@ -41,7 +41,6 @@ mod maintenance;
 mod observe;
 mod passwords;
 mod quota;
-mod redials;
 mod reservation;
 mod restore;
 #[cfg(test)]
@@ -61,7 +60,7 @@ pub(crate) use compaction::compact_forever;
 pub(crate) use errors::{
     behind, not_served, of_auth as refused_by_auth, of_refusal, of_refused_stream,
 };
-pub(crate) use gate::{Gate, SendAway};
+pub(crate) use gate::Gate;
 pub use gateway::json_paths;
 pub(crate) use group_history::trim_group_history_forever;
 pub(crate) use maintenance::alarm_name;

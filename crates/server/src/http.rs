@@ -10,11 +10,11 @@ pub(crate) mod meter;
 pub(crate) mod pacer;
 mod record;
 mod request_size;
+mod send_away;
 mod slots;
 mod socket;
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -45,12 +45,14 @@ use tonic::codegen::Service as _;
 use self::kind::Kind;
 use self::meter::Meter;
 use self::pacer::{Paced, Pacer, yield_to_ready};
+pub(crate) use self::send_away::Connection;
+use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
 use self::socket::Socket;
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
-use crate::etcd::{Etcd, Gate, SendAway};
+use crate::etcd::{Etcd, Gate};
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
 use crate::tls::{Names, Port};
@@ -63,8 +65,6 @@ const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPTS_TOGETHER: u64 = 16;
 /// Least time between two warnings of one kind.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
-/// A younger connection is not sent away: without a quorum, clients would reconnect all the time.
-const SEND_AWAY_AGE: Duration = Duration::from_secs(2);
 
 pub(crate) struct ClientListener {
     pub(crate) listener: TcpListener,
@@ -87,29 +87,10 @@ pub(crate) struct Routes {
 /// Serves the calls of one connection.
 struct Service {
     principal: Principal,
-    connection: Arc<Connection>,
+    connection: Connection,
     routes: Arc<Routes>,
     meter: Arc<Meter>,
     slot: Arc<Slot>,
-}
-
-struct Connection {
-    address: Option<SocketAddr>,
-    accepted_at: Instant,
-    /// Lets the calls under way finish, and has the client connect anew for further ones.
-    closing: CancellationToken,
-}
-
-impl Connection {
-    /// Behind a load balancer, only a new connection reaches another server.
-    fn send_away(&self, gate: &Gate, why: SendAway) {
-        if self.accepted_at.elapsed() >= SEND_AWAY_AGE {
-            if let Some(address) = self.address {
-                gate.note_sent_away(address.ip(), why);
-            }
-            self.closing.cancel();
-        }
-    }
 }
 
 impl hyper::service::Service<Request<Incoming>> for Service {
@@ -121,22 +102,20 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
         let origin = Origin {
-            address: self.connection.address,
+            address: Some(self.connection.address),
             timeout: timeout_of(request.headers()),
             is_json: !access::is_grpc(request.headers()),
         };
-        let connection = Arc::clone(&self.connection);
+        if Gate::is_for_leases(request.uri().path()) {
+            request.extensions_mut().insert(self.connection.clone());
+        }
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
             Box::pin(async move {
-                let response = match &routes.gate {
+                match &routes.gate {
                     Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
                     _ => routes.router.clone().call(request).await.into_response(),
-                };
-                if let Some((gate, why)) = routes.gate.as_ref().zip(response.extensions().get()) {
-                    connection.send_away(gate, *why);
                 }
-                response
             })
         };
         let kind = Kind::of(request.uri().path());
@@ -219,7 +198,7 @@ async fn accept_forever(
         metrics,
     } = parts;
     let routes = Arc::new(routes);
-    let slots = Slots::new(connections_max);
+    let (slots, redials) = (Slots::new(connections_max), Arc::<Redials>::default());
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
     for accepted in 0_u64.. {
         while connections.try_join_next().is_some() {}
@@ -247,12 +226,17 @@ async fn accept_forever(
         let (place, slot) = slots.take(accepted).await;
         let tls = tls.as_ref().map(|port| port.acceptor());
         let (routes, metrics) = (Arc::clone(&routes), Arc::clone(&metrics));
-        let (send_away, closed) = (leaving.child_token(), Arc::clone(&closed));
-        let pacer = Arc::clone(pacer);
+        let connection = Connection {
+            address,
+            accepted_at: Instant::now(),
+            closing: leaving.child_token(),
+            redials: Arc::clone(&redials),
+        };
+        let (pacer, closed) = (Arc::clone(pacer), Arc::clone(&closed));
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
             let evicted = slot.evicted.clone();
-            let serving = serve(stream, (place, slot), tls, routes, &pacer, send_away);
+            let serving = serve(stream, (place, slot), tls, routes, &pacer, connection);
             if let Some(Err(error)) = evicted.run_until_cancelled(Box::pin(serving)).await {
                 metrics.http_garbage.increment(1);
                 let is_limit = limits::is_exceeded(error.as_ref());
@@ -292,23 +276,20 @@ async fn serve(
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
     pacer: &Arc<Pacer>,
-    send_away: CancellationToken,
+    connection: Connection,
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
-    let (address, accepted_at) = (stream.peer_addr().ok(), Instant::now());
+    let host = connection.address.ip();
+    let is_redial = connection.redials.is_expected(host, connection.accepted_at);
     // Only for HTTP/2, so that no probe waits.
     let delay_redial = async {
-        if let Some((gate, address)) = routes.gate.as_ref().zip(address) {
-            gate.delay_redial(address.ip()).await;
+        if let Some(gate) = routes.gate.as_ref().filter(|_| is_redial) {
+            gate.await_fitness(REDIAL_DELAY).await;
         }
     };
     let service = |principal| Service {
         principal,
-        connection: Arc::new(Connection {
-            address,
-            accepted_at,
-            closing: send_away,
-        }),
+        connection,
         meter: Meter::new(Arc::clone(&routes.admission), pacer),
         slot,
         routes: Arc::clone(&routes),

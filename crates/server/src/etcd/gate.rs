@@ -1,9 +1,8 @@
 //! What every gRPC call of the etcd API passes, and the short way to the service that most calls
 //! are for.
 
-use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::State as Extract;
@@ -15,9 +14,9 @@ use tonic::Status;
 use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
-use super::redials::{REDIAL_DELAY, Redials};
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
 use crate::contact::{Contact, LEASE_PATIENCE, NO_LEADER_TIME};
+use crate::http::Connection;
 use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
@@ -27,17 +26,10 @@ const LOGIN: &str = "/etcdserverpb.Auth/Authenticate";
 /// What a client waits for before its keep-alives flow. etcd's Go client logs in for each stream.
 const BEFORE_KEEP_ALIVES: [&str; 2] = [LOGIN, "/etcdserverpb.Lease/LeaseKeepAlive"];
 
-/// Marks the response to a client whose leases need another server.
-#[derive(Clone, Copy)]
-pub(crate) struct SendAway {
-    has_password: bool,
-}
-
 /// The checks before each call, and the services that are called most.
 #[derive(Clone)]
 pub(crate) struct Gate {
     etcd: Etcd,
-    redials: Arc<Redials>,
     pub(super) kv: KvServer<Etcd>,
     pub(super) lease: LeaseServer<Etcd>,
 }
@@ -46,7 +38,6 @@ impl Gate {
     pub(crate) fn new(etcd: &Etcd) -> Self {
         Self {
             etcd: etcd.clone(),
-            redials: Arc::default(),
             kv: KvServer::new(etcd.clone())
                 .max_decoding_message_size(MESSAGE_BYTES_MAX)
                 .accept_compressed(CompressionEncoding::Gzip),
@@ -61,23 +52,18 @@ impl Gate {
         path.starts_with(KV) || path.starts_with(LEASE)
     }
 
-    /// Notes that a client was told to connect anew.
-    pub(crate) fn note_sent_away(&self, host: IpAddr, why: SendAway) {
-        if why.has_password {
-            self.redials.expect(host, Instant::now());
-        }
+    /// Whether a client's leases depend on this call.
+    pub(crate) fn is_for_leases(path: &str) -> bool {
+        BEFORE_KEEP_ALIVES.contains(&path)
     }
 
-    /// Delays the new connection of a client that was sent away, while this server is unfit.
-    pub(crate) async fn delay_redial(&self, host: IpAddr) {
-        if self.redials.is_expected(host, Instant::now()) {
-            let api = &self.etcd.api;
-            let is_fit =
-                |it: &Contact| !it.is_unfit_for_leases() && witness::refusal(api).is_none();
-            api.contact
-                .unless(is_fit, tokio::time::sleep(REDIAL_DELAY))
-                .await;
-        }
+    /// Waits until this server has a leader, keeps up with it, and is no witness.
+    pub(crate) async fn await_fitness(&self, at_most: Duration) {
+        let api = &self.etcd.api;
+        let is_fit = |it: &Contact| !it.is_unfit_for_leases() && witness::refusal(api).is_none();
+        api.contact
+            .unless(is_fit, tokio::time::sleep(at_most))
+            .await;
     }
 
     /// Serves a call about keys or leases. The router would take a tenth of its time.
@@ -100,27 +86,24 @@ impl Gate {
         request: Request<Body>,
         serve: impl AsyncFnOnce(Request<Body>) -> Response<Body>,
     ) -> Response<Body> {
-        if !BEFORE_KEEP_ALIVES.contains(&request.uri().path()) {
+        if !Self::is_for_leases(request.uri().path()) {
             return self.check_and_serve(request, serve).await;
         }
         let has_password = request.uri().path() == LOGIN || caller::shows_token(request.headers());
-        let (api, served) = (
-            &self.etcd.api,
-            Box::pin(self.check_and_serve(request, serve)),
-        );
-        let served = api
-            .contact
+        let connection = request.extensions().get::<Connection>().cloned();
+        let served = Box::pin(self.check_and_serve(request, serve));
+        let served = (self.etcd.api.contact)
             .unless(Contact::is_unfit_for_leases, served)
             .await;
-        // Without a leader, a stream opens, but its keep-alives fail.
+        let api = &self.etcd.api;
+        // Without a leader, a call may also be refused at once.
         let is_refused = served.is_none()
             || api.contact.check(LEASE_PATIENCE).is_err()
             || witness::refusal(api).is_some();
-        let mut response = served.unwrap_or_else(|| errors::behind().into_http());
-        if is_refused {
-            response.extensions_mut().insert(SendAway { has_password });
+        if let Some(connection) = connection.filter(|_| is_refused) {
+            connection.send_away(has_password);
         }
-        response
+        served.unwrap_or_else(|| errors::behind().into_http())
     }
 
     async fn check_and_serve(

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt;
+use futures_util::{StreamExt, TryStreamExt};
 use quorate_coord::kv::{AuthStore, KvError};
 use quorate_coord::{Command, Reply, State};
 use quorate_replica::{Refusal, Request as Call, Response as Answer};
@@ -15,10 +15,11 @@ use quorate_types::{Revision, SessionId, SessionKey};
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::lease_server::Lease;
 use tokio_stream::Stream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Caller, Etcd, convert, errors};
 use crate::contact::{Contact, LEASE_PATIENCE};
+use crate::http::Connection;
 use crate::publish::Version;
 
 /// etcd's limit for TTLs, in seconds.
@@ -211,6 +212,8 @@ impl Lease for Etcd {
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let caller = self.caller(&request)?;
         let shared = Arc::new((self.clone(), caller));
+        let connection = request.extensions().get::<Connection>().cloned();
+        let has_password = super::shows_token(request.metadata().as_ref());
         let ids = request.into_inner().map(|it| it.map(|it| it.id));
         let answers = super::keep_alives::answer_all(ids, move |id| {
             let shared = Arc::clone(&shared);
@@ -219,6 +222,14 @@ impl Lease for Etcd {
                 let ttl = etcd.keep_alive(caller, id).await?;
                 let header = Some(etcd.header(etcd.revision_now()));
                 Ok(pb::LeaseKeepAliveResponse { header, id, ttl })
+            }
+        });
+        let answers = answers.inspect_err(move |status| {
+            if let Some(connection) = connection
+                .as_ref()
+                .filter(|_| status.code() == Code::Unavailable)
+            {
+                connection.send_away(has_password);
             }
         });
         Ok(Response::new(Box::pin(answers)))

@@ -1,18 +1,45 @@
-//! Recognises the clients that connect again after a server that is unfit has sent them away.
+//! Has clients connect anew whose leases this server cannot keep alive. Behind a load balancer, only
+//! a new connection reaches another server.
 //!
 //! etcd's Go client logs in before each stream of keep-alives, and takes its endpoints in turn. With
 //! two, all logins would reach the healthy server, and all streams the other. While its new
 //! connection gets no answer, it sends both to the healthy one.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use tokio_util::sync::CancellationToken;
+
+/// A younger connection is not sent away: without a quorum, clients would reconnect all the time.
+const SEND_AWAY_AGE: Duration = Duration::from_secs(2);
 /// gRPC connects again at once. A later connection from that host is somebody else's.
 const REDIAL_TIME: Duration = Duration::from_millis(500);
 /// Outlasts the Go client's pause of 500 ms, and its login.
 pub(super) const REDIAL_DELAY: Duration = Duration::from_millis(1_500);
+
+/// A client's connection. Logins and streams of keep-alives have it as an extension.
+#[derive(Clone)]
+pub(crate) struct Connection {
+    pub(super) address: SocketAddr,
+    pub(super) accepted_at: Instant,
+    /// Lets the calls under way finish, and has the client connect anew for further ones.
+    pub(super) closing: CancellationToken,
+    pub(super) redials: Arc<Redials>,
+}
+
+impl Connection {
+    pub(crate) fn send_away(&self, has_password: bool) {
+        if self.accepted_at.elapsed() < SEND_AWAY_AGE {
+            return;
+        }
+        if has_password {
+            self.redials.expect(self.address.ip(), Instant::now());
+        }
+        self.closing.cancel();
+    }
+}
 
 /// When each host was last sent away.
 #[derive(Default)]
@@ -23,7 +50,7 @@ impl Redials {
         self.0.lock().expect("no holder of this lock panics")
     }
 
-    pub(super) fn expect(&self, host: IpAddr, now: Instant) {
+    fn expect(&self, host: IpAddr, now: Instant) {
         let mut hosts = self.lock();
         hosts.retain(|_, at| now < *at + REDIAL_TIME);
         hosts.insert(host, now);
