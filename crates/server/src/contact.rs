@@ -26,7 +26,9 @@ pub(crate) const WATCH_LAG_MAX: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// Keep-alives and logins are refused after this much lag, or time without a leader. It outlasts a
 /// normal election, and equals the pause of etcd's Go client before it tries another server.
-pub(crate) const LEASE_PATIENCE: Duration = Duration::from_millis(500);
+const LEASE_PATIENCE: Duration = Duration::from_millis(500);
+/// Distance is no lag: a healthy follower needs up to three round trips to confirm that it is current.
+const PATIENCE_ROUND_TRIPS: u32 = 4;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
@@ -36,6 +38,8 @@ struct Seen {
     lost_at: Option<Instant>,
     /// Since when a leader is known again.
     found_at: Option<Instant>,
+    /// The shortest recent one to the farthest peer.
+    round_trip: Duration,
 }
 
 /// This server's contact with the cluster. [`follow_forever`] keeps it up to date.
@@ -82,15 +86,27 @@ impl Contact {
         Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100))
     }
 
+    pub(crate) fn note_round_trip(&self, round_trip: Duration) {
+        self.0.send_if_modified(|it| {
+            it.round_trip = round_trip;
+            false
+        });
+    }
+
+    /// How much lag, or time without a leader, keep-alives and logins wait out.
+    pub(crate) fn lease_patience(&self) -> Duration {
+        LEASE_PATIENCE + PATIENCE_ROUND_TRIPS * self.0.borrow().round_trip
+    }
+
     /// Whether this server has had no leader for a while, or one with which it does not keep up.
     pub(crate) fn is_unfit_for_leases(&self) -> bool {
+        let patience = self.lease_patience();
         let seen = *self.0.borrow();
         match seen.lost_at {
-            Some(at) => at.elapsed() >= LEASE_PATIENCE,
+            Some(at) => at.elapsed() >= patience,
             None => {
-                seen.found_at
-                    .is_none_or(|at| at.elapsed() >= LEASE_PATIENCE)
-                    && self.check_lag(LEASE_PATIENCE).is_err()
+                seen.found_at.is_none_or(|at| at.elapsed() >= patience)
+                    && self.check_lag(patience).is_err()
             }
         }
     }
@@ -189,6 +205,7 @@ mod tests {
                 current_at,
                 lost_at,
                 found_at,
+                round_trip: Duration::ZERO,
             };
             Contact(watch::Sender::new(seen)).is_unfit_for_leases()
         };
@@ -198,5 +215,16 @@ mod tests {
         assert!(is_unfit([Some(900), Some(600), Some(9_000)]), "cut off");
         assert!(is_unfit([Some(2_000), None, Some(9_000)]), "it lags");
         assert!(is_unfit([None, None, Some(600)]), "it has restarted");
+    }
+
+    #[test]
+    fn distance_does_not_count_as_lag() {
+        let contact = Contact(watch::Sender::new(Seen {
+            current_at: Some(Instant::now() - Duration::from_millis(1_600)),
+            ..Seen::default()
+        }));
+        assert!(contact.is_unfit_for_leases());
+        contact.note_round_trip(Duration::from_millis(500));
+        assert!(!contact.is_unfit_for_leases());
     }
 }

@@ -96,6 +96,7 @@ async fn follow_queues(api: &ApiState) {
         let round_trips = api.peers.round_trips(Instant::now());
         let farthest = round_trips.iter().map(|(_, it)| it.least).max();
         admission.resize(farthest.unwrap_or_default());
+        api.contact.note_round_trip(farthest.unwrap_or_default());
         let overload = admission.overload();
         api.metrics.overloaded.set(u8::from(overload.is_some()));
         users.values_mut().for_each(|it| *it = 0);

@@ -15,7 +15,7 @@ use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
-use crate::contact::{Contact, LEASE_PATIENCE, NO_LEADER_TIME};
+use crate::contact::{Contact, NO_LEADER_TIME};
 use crate::http::Connection;
 use crate::{access, witness};
 
@@ -98,7 +98,7 @@ impl Gate {
         let api = &self.etcd.api;
         // Without a leader, a call may also be refused at once.
         let is_refused = served.is_none()
-            || api.contact.check(LEASE_PATIENCE).is_err()
+            || api.contact.check(api.contact.lease_patience()).is_err()
             || witness::refusal(api).is_some();
         if let Some(connection) = connection.filter(|_| is_refused) {
             connection.send_away(has_password);

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::future::Either;
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{FutureExt, Stream, StreamExt, stream};
 use tonic::Status;
 
 use super::errors;
@@ -76,23 +76,26 @@ pub(super) fn answer_all<T: Clone, F: Future<Output = Result<T, Status>>>(
         let (answer, repeats) = (answer.clone(), repeats.clone());
         move |id| try_in_order(id, answer.clone(), repeats.clone())
     });
+    // Each answer, and the lease and count of the repeats that have come meanwhile.
     let answers = tried.buffered(TOGETHER).map(move |tried| match tried {
-        Tried::Answered(answered) => Either::Left(ready(Some((answered, 1)))),
+        Tried::Answered(answered) => Either::Left(ready(Some((answered, None)))),
         Tried::Repeat => Either::Left(ready(None)),
         Tried::Late(id, pending) => {
-            let (answer, repeats) = (answer.clone(), repeats.clone());
-            Either::Right(Box::pin(async move {
-                let mut answered = pending.await;
-                let count = repeats.lock().remove(&id).unwrap_or(0);
-                // An answer promises a renewal after its request.
-                if count > 0 && answered.is_ok() {
-                    answered = answer(id).await;
-                }
-                Some((answered, 1 + count))
+            let repeats = repeats.clone();
+            Either::Right(pending.map(move |answered| {
+                let count = repeats.lock().remove(&id).filter(|it| *it > 0);
+                Some((answered, count.map(|it| (id, it))))
             }))
         }
     });
     let answers = answers.buffer_unordered(TOGETHER).filter_map(ready);
+    // An answer promises a renewal after its request, so the repeats share a new one.
+    let answers = answers.flat_map(move |(answered, repeated)| {
+        let renewal = repeated
+            .map(|(id, count)| Either::Right(Box::pin(answer(id)).map(move |it| (it, count))));
+        stream::iter(std::iter::once(Either::Left(ready((answered, 1)))).chain(renewal))
+    });
+    let answers = answers.buffer_unordered(TOGETHER);
     let answers = answers.flat_map(|(it, count)| stream::iter(std::iter::repeat_n(it, count)));
     let mut has_failed = false;
     answers.take_while(move |answer| ready(!std::mem::replace(&mut has_failed, answer.is_err())))

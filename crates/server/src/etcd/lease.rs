@@ -18,7 +18,7 @@ use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Caller, Etcd, convert, errors};
-use crate::contact::{Contact, LEASE_PATIENCE};
+use crate::contact::Contact;
 use crate::http::Connection;
 use crate::publish::Version;
 
@@ -92,7 +92,7 @@ impl Etcd {
         };
         let newest = (self.api.contact).unless(Contact::is_unfit_for_leases, newest);
         // The lag may have just begun.
-        let newest = tokio::time::timeout(LEASE_PATIENCE, newest).await;
+        let newest = tokio::time::timeout(self.api.contact.lease_patience(), newest).await;
         newest.ok().flatten().ok_or_else(errors::behind)?
     }
 
@@ -101,7 +101,7 @@ impl Etcd {
         let is_cut_off = |contact: &Contact| {
             let version = self.api.publisher.version();
             let ttl_ms = version.state.session(session.id).map_or(0, |it| it.ttl_ms);
-            let limit = Duration::from_millis(ttl_ms / 6).max(LEASE_PATIENCE);
+            let limit = Duration::from_millis(ttl_ms / 6).max(contact.lease_patience());
             contact.check(limit).is_err()
         };
         let call = self.api.calls.call(Call::KeepAlive { session, seq: 0 });
