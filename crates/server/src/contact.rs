@@ -27,7 +27,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// Keep-alives and logins are refused after this much lag, or time without a leader. It outlasts a
 /// normal election, and equals the pause of etcd's Go client before it tries another server.
 const LEASE_PATIENCE: Duration = Duration::from_millis(500);
-/// Distance is no lag: a healthy follower needs up to three round trips to confirm that it is current.
+/// Round trips added to that. A healthy follower needs up to three to confirm that it is current.
 const PATIENCE_ROUND_TRIPS: u32 = 4;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -38,7 +38,7 @@ struct Seen {
     lost_at: Option<Instant>,
     /// Since when a leader is known again.
     found_at: Option<Instant>,
-    /// The shortest recent one to the farthest peer.
+    /// The shortest recent round trip to the farthest peer.
     round_trip: Duration,
 }
 

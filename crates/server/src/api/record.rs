@@ -230,7 +230,7 @@ impl ApiState {
         user: Principal,
         to: Option<quorate_types::ReplicaId>,
     ) {
-        // Otherwise it is refused.
+        // A transfer to a server that cannot lead is refused, so do not record it.
         let may_lead = to.is_none_or(|it| self.membership.borrow().configuration.may_lead(it));
         if may_lead && self.publisher.version().state.is_recorded() {
             let recording = self.propose_as(user, Command::Audit(AuditCommand::TransferLeader(to)));

@@ -15,10 +15,10 @@ use super::errors;
 
 /// Concurrent keep-alives of one stream, and how many leases may be late beside them.
 const TOGETHER: usize = 256;
-/// Later answers pass one that takes longer.
+/// How long a slow answer may hold back the later ones of its stream.
 const IN_ORDER_TIME: Duration = Duration::from_millis(200);
 
-/// A request after its time in order.
+/// The state of a request after at most [`IN_ORDER_TIME`].
 enum Tried<T, F> {
     Answered(Result<T, Status>),
     Late(i64, Pin<Box<F>>),

@@ -23,10 +23,10 @@ use crate::http::meter::Meter;
 use crate::publish::kv_hub::{KvReader, KvStream};
 
 use answer::{Answer, Parts};
+pub(super) use service::{Mailbox, WatchService};
 
 /// While memory is short, a stream gets no more watches than this. Writers need that memory.
 const MANY_WATCHES: usize = 10_000;
-pub(super) use service::{Mailbox, WatchService};
 
 type Answers = Pin<Box<dyn Stream<Item = Result<Answer, Status>> + Send>>;
 

@@ -1,5 +1,5 @@
-//! Has clients connect anew whose leases this server cannot keep alive. Behind a load balancer, only
-//! a new connection reaches another server.
+//! Sends `GOAWAY` to clients whose leases this server cannot renew. Behind a load balancer, a client
+//! reaches another server only by reconnecting.
 //!
 //! etcd's Go client logs in before each stream of keep-alives, and takes its endpoints in turn. With
 //! two, all logins would reach the healthy server, and all streams the other. While its new
@@ -16,15 +16,15 @@ use tokio_util::sync::CancellationToken;
 const SEND_AWAY_AGE: Duration = Duration::from_secs(2);
 /// gRPC connects again at once. A later connection from that host is somebody else's.
 const REDIAL_TIME: Duration = Duration::from_millis(500);
-/// Outlasts the Go client's pause of 500 ms, and its login.
+/// How long a reconnecting client waits. The Go client retries after 500 ms, and then logs in.
 pub(super) const REDIAL_DELAY: Duration = Duration::from_millis(1_500);
 
-/// A client's connection. Logins and streams of keep-alives have it as an extension.
+/// A client's connection. Handlers of logins and keep-alives find it in the request's extensions.
 #[derive(Clone)]
 pub(crate) struct Connection {
     pub(super) address: SocketAddr,
     pub(super) accepted_at: Instant,
-    /// Lets the calls under way finish, and has the client connect anew for further ones.
+    /// Cancelling it sends `GOAWAY`: running calls finish, and new ones need a new connection.
     pub(super) closing: CancellationToken,
     pub(super) redials: Arc<Redials>,
 }
