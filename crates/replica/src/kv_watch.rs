@@ -500,7 +500,7 @@ impl<W: Clone> KvWatches<W> {
             compacted,
             found,
         } = caught;
-        let (mut notices, mut busiest) = (Vec::new(), None);
+        let (mut notices, mut busy) = (Vec::new(), Vec::new());
         for (key, events) in found {
             // Cancelled in the meantime; the queue has the answer to that.
             let Some(watch) = self.watches.get_mut(&key) else {
@@ -531,10 +531,10 @@ impl<W: Clone> KvWatches<W> {
                 self.behind -= 1;
                 self.stream(stream).behind.remove(&key);
             } else if is_busy {
-                busiest = Some(key);
+                busy.push(key);
             }
         }
-        self.stream(stream).end_piece(busiest);
+        self.stream(stream).end_piece(&busy);
         self.answer_progress(stream);
         notices
     }

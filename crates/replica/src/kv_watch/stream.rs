@@ -7,10 +7,12 @@ use super::{KvEvent, KvNotice, WatchKey};
 
 /// Answers to a client's requests that may wait. Then the client is no longer read from.
 pub(super) const ANSWERS_MAX: usize = 256;
-/// From this many watches that are behind, one with many events catches up alone.
+/// From this many watches that are behind, a few with many events catch up first.
 const CROWD: usize = 8;
-/// How many pieces it gets before the others get one.
-const SOLO_PIECES: u32 = 256;
+/// How many those are. They share the reading and encoding, but each finishes later.
+const FAVOURED_MAX: usize = 4;
+/// How many pieces they get before the others get one.
+const FAVOURED_PIECES: u32 = 256;
 
 /// # Invariants
 /// - The counts are those of the events in `queue`.
@@ -24,8 +26,9 @@ pub(super) struct Stream<W> {
     pub(super) behind: BTreeSet<WatchKey>,
     /// The last watch that had its turn to catch up.
     turn: WatchKey,
-    /// The watch that catches up alone, and how many pieces it has left.
-    solo: Option<(WatchKey, u32)>,
+    /// The watches that catch up first, and how many pieces they have left.
+    favoured: Vec<WatchKey>,
+    pieces_left: u32,
     id_next: i64,
     pub(super) queue: VecDeque<KvNotice>,
     pub(super) queued_bytes: usize,
@@ -43,7 +46,8 @@ impl<W> Stream<W> {
             watches: BTreeMap::new(),
             behind: BTreeSet::new(),
             turn: WatchKey(0),
-            solo: None,
+            favoured: Vec::new(),
+            pieces_left: 0,
             id_next: 0,
             queue: VecDeque::new(),
             queued_bytes: 0,
@@ -73,9 +77,9 @@ impl<W> Stream<W> {
 
     /// The next watches to catch up, at most `most`, in turn.
     pub(super) fn next_behind(&mut self, most: usize) -> Vec<WatchKey> {
-        self.solo = self.solo.filter(|(key, _)| self.behind.contains(key));
-        if let Some((key, _)) = self.solo {
-            return vec![key];
+        self.favoured.retain(|key| self.behind.contains(key));
+        if !self.favoured.is_empty() {
+            return self.favoured.clone();
         }
         let after = (Bound::Excluded(self.turn), Bound::Unbounded);
         let keys: Vec<_> = self
@@ -91,17 +95,21 @@ impl<W> Stream<W> {
         keys
     }
 
-    /// Ends a piece. `busiest` is the newest watch that got many events, and is still behind.
+    /// Ends a piece. `busy` has the watches that got many events and are still behind, the oldest
+    /// first.
     ///
-    /// Side by side, hundreds of such watches would all miss their deadlines. The newest has the
+    /// Side by side, hundreds of such watches would all miss their deadlines. The newest have the
     /// most time left.
-    pub(super) fn end_piece(&mut self, busiest: Option<WatchKey>) {
-        let pieces = match self.solo {
-            Some((_, left)) => left - 1,
-            None if self.behind.len() >= CROWD => SOLO_PIECES,
-            None => 0,
+    pub(super) fn end_piece(&mut self, busy: &[WatchKey]) {
+        self.pieces_left = match self.favoured.is_empty() {
+            false => self.pieces_left - 1,
+            true if self.behind.len() >= CROWD => FAVOURED_PIECES,
+            true => 0,
         };
-        self.solo = busiest.filter(|_| pieces > 0).map(|key| (key, pieces));
+        self.favoured.clear();
+        if self.pieces_left > 0 {
+            self.favoured.extend(busy.iter().rev().take(FAVOURED_MAX));
+        }
     }
 
     /// The bytes and number of the events in the queue.

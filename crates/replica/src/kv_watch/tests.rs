@@ -849,8 +849,8 @@ fn served_until_one_is_synced(step: usize) -> (usize, usize) {
 }
 
 #[test]
-fn busy_watches_of_a_stream_catch_up_one_by_one_and_quiet_ones_together() {
+fn busy_watches_of_a_stream_catch_up_a_few_at_a_time_and_quiet_ones_together() {
     let (synced, sent) = served_until_one_is_synced(1);
-    assert!(synced == 1 && sent < 30_000, "{synced} after {sent} events");
+    assert!(synced == 4 && sent < 45_000, "{synced} after {sent} events");
     assert_eq!(served_until_one_is_synced(100), (300, 300 * 50));
 }
