@@ -23,7 +23,7 @@ pub struct Config {
     /// How many entries before a snapshot to keep for slow followers.
     pub snapshot_retain: u64,
     /// Most calls waiting at once; more are refused as overload. The limit for keep-alives is twice
-    /// as high.
+    /// as high, and that for reads half as high.
     pub calls_max: usize,
     /// How long a call may wait for a leader, or for its answer.
     pub call_timeout: Duration,

@@ -377,12 +377,16 @@ impl Replica {
 
     /// Queues a call until this replica leads and serves, or until it knows a leader.
     fn take_call(&mut self, now: Time, origin: Origin, request: Request, out: &mut Vec<Output>) {
-        // Keep-alives have twice the room, so that other calls do not crowd them out (guarantee 8).
-        let is_keep_alive = matches!(request, Request::KeepAlive { .. });
         if let (Origin::Local(_), Request::KeepAlive { session, .. }) = (origin, &request) {
             self.silence.spoke(*session, &self.state, now);
         }
-        let calls_max = self.config.calls_max * if is_keep_alive { 2 } else { 1 };
+        // Reads pass no admission, and must not crowd out commands, nor those keep-alives
+        // (guarantee 8).
+        let calls_max = match request {
+            Request::Read => self.config.calls_max / 2,
+            Request::KeepAlive { .. } => self.config.calls_max * 2,
+            _ => self.config.calls_max,
+        };
         if matches!(origin, Origin::Local(_)) && self.configuration().is_witness(self.id()) {
             // Even if the leader could answer: clients should find a server that serves them.
             let refusal = Refusal::Witness;

@@ -697,6 +697,19 @@ fn commands_that_wait_do_not_keep_out_keep_alives() {
     ));
 }
 
+#[test]
+fn reads_that_wait_do_not_keep_out_commands() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let leader = cluster.leader();
+    let reads = (0..1_001).map(|id| (CallId(10_000 + id), Request::Read));
+    cluster.step(leader, Input::Calls(reads.collect()));
+    let (ttl_ms, node) = (60_000, None);
+    let open = cluster.call(leader, proposal(1, Command::OpenSession { ttl_ms, node }));
+    cluster.deliver();
+    assert!(matches!(cluster.answers[&open], Response::Applied { .. }));
+}
+
 /// The new leader's election may overtake the answer. It must not take the call back and transfer
 /// the leadership once more.
 #[test]

@@ -13,9 +13,9 @@ use quorate_replica::{Input, Lane, PeerMessage, Refusal, Request, Response, Stat
 use quorate_types::ReplicaId;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
-/// Maximum number of waiting calls; keep-alives have the same limit for themselves.
+/// Maximum number of waiting keep-alives, of reads, and of other calls.
 const CALLS_MAX: usize = 16_384;
-/// Maximum size of their commands.
+/// Maximum size of the waiting commands.
 const CALLS_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// How much peers may have waiting in each class, in units of [`PERMIT_BYTES`].
 const PEER_PERMITS: usize = 16_384;
@@ -74,6 +74,7 @@ struct Queues {
     log: VecDeque<Waiting>,
     calls: Vec<Call>,
     keep_alives: usize,
+    reads: usize,
     call_bytes: usize,
     status: Vec<oneshot::Sender<Status>>,
     closed: bool,
@@ -94,7 +95,7 @@ impl Queues {
 /// The queues on which the step thread waits.
 ///
 /// # Invariants
-/// - At most `CALLS_MAX` calls other than keep-alives wait, and as many keep-alives.
+/// - At most `CALLS_MAX` keep-alives wait, as many reads, and as many other calls.
 pub(crate) struct Inbox {
     queues: Mutex<Queues>,
     arrived: Notify,
@@ -170,10 +171,13 @@ impl Inbox {
     pub(crate) fn push_call(&self, call: Call) -> Result<(), Call> {
         let mut queues = self.lock();
         let is_keep_alive = matches!(call.request, Request::KeepAlive { .. });
-        let others = queues.calls.len() - queues.keep_alives;
+        let is_read = matches!(call.request, Request::Read);
+        let others = queues.calls.len() - queues.keep_alives - queues.reads;
         let bytes = size_bytes(&call.request);
         let room = if is_keep_alive {
             queues.keep_alives < CALLS_MAX
+        } else if is_read {
+            queues.reads < CALLS_MAX
         } else {
             others < CALLS_MAX && queues.call_bytes + bytes <= CALLS_BYTES_MAX
         };
@@ -181,6 +185,7 @@ impl Inbox {
             return Err(call);
         }
         queues.keep_alives += usize::from(is_keep_alive);
+        queues.reads += usize::from(is_read);
         queues.call_bytes += bytes;
         queues.calls.push(call);
         self.wake(queues);
@@ -231,8 +236,7 @@ impl Inbox {
         queues.is_asleep = false;
         let count = queues.log.len().min(log_max);
         let log: VecDeque<Waiting> = queues.log.drain(..count).collect();
-        queues.keep_alives = 0;
-        queues.call_bytes = 0;
+        (queues.keep_alives, queues.reads, queues.call_bytes) = (0, 0, 0);
         Round {
             vital: std::mem::take(&mut queues.vital),
             log,
@@ -271,9 +275,11 @@ mod tests {
                 .push_call(call(Request::KeepAlive { session, seq: 1 }))
                 .is_ok()
         );
+        let other = Request::SessionAge { session };
+        assert!(inbox.push_call(call(other)).is_ok());
         inbox.push(Input::Tick);
         let round = inbox.take(1);
-        assert_eq!((round.vital.len(), round.calls.len()), (1, CALLS_MAX + 1));
+        assert_eq!((round.vital.len(), round.calls.len()), (1, CALLS_MAX + 2));
         assert!(inbox.push_call(call(Request::Read)).is_ok());
     }
 
