@@ -36,6 +36,9 @@ async fn follow_memory(api: &ApiState) {
         // A container's limit can be changed while it runs.
         memory.set_limit(cgroup_limit());
         (api.metrics.memory_limit_bytes).set(memory.limit().unwrap_or(0) as f64);
+        if memory.shortage().is_some() {
+            release_free_pages();
+        }
         let began = Instant::now();
         while began.elapsed() < LIMIT_INTERVAL {
             let used = resident_bytes().unwrap_or(0);
@@ -51,6 +54,14 @@ async fn follow_memory(api: &ApiState) {
             .await;
         }
     }
+}
+
+/// mimalloc returns free pages to the system only during later work, of which a server that
+/// refuses writes has little. The end of a thread is such work, and needs no `unsafe`.
+fn release_free_pages() {
+    let thread = std::thread::Builder::new().name("release".into());
+    // If no thread can be started, the next interval tries again.
+    drop(thread.spawn(|| drop(std::hint::black_box(Box::new(0_u8)))));
 }
 
 /// Samples how long committed entries wait to be applied. It sleeps while nothing is applied.
