@@ -17,6 +17,7 @@ use quorate_types::ReplicaId;
 mod dial;
 mod frame;
 mod handshake;
+mod impostor;
 mod levels;
 mod link;
 mod listen;
@@ -58,6 +59,7 @@ pub(crate) struct Peers {
     /// Servers tell each other how full it is.
     pub(crate) memory: Arc<Memory>,
     pub(crate) own_trouble: trouble::Trouble,
+    pub(crate) impostor: impostor::Impostor,
     /// Set when this server hands its leadership over, so that this counts as no lost election.
     pub(crate) has_handed_over: AtomicBool,
 }
@@ -77,6 +79,7 @@ impl Peers {
             links: RwLock::default(),
             memory,
             own_trouble: trouble::Trouble::default(),
+            impostor: impostor::Impostor::default(),
             has_handed_over: AtomicBool::new(false),
         }
     }

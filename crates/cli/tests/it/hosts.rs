@@ -124,6 +124,13 @@ fn a_clone_of_a_server_is_refused_and_named() {
                 .then_some(())
         });
     }
+    eventually("`status` names it", || {
+        let said = cluster.run(&["status"]);
+        (said
+            .out
+            .contains("it refuses server 1 at 127.0.0.1: a second process"))
+        .then_some(())
+    });
     cluster.kill_server(2);
     await_writes(&cluster, 0);
 }
@@ -153,6 +160,13 @@ fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
         log_of(&new, 2)
             .contains("restored from different snapshots")
             .then_some(())
+    });
+    eventually("`status` names it", || {
+        let said = run(&mut ask(&new.endpoint(0), &["status"]));
+        (said
+            .out
+            .contains("it refuses server 3 at 127.0.0.1: the two servers"))
+        .then_some(())
     });
     assert_ne!(get(2).code, 0);
 }

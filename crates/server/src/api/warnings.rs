@@ -38,6 +38,7 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
                 format!("it refuses some writes: {why}; see docs/guides/overload.md#memory"),
             )
         }),
+        (api.peers.impostor.describe()).map(|it| Warning::new("peer_refused", it)),
         api.record.is_damaged.borrow().then(of_audit_damage),
         api.calls
             .traces

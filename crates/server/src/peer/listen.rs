@@ -151,7 +151,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
                 let why = RefusedPeer::Clone {
                     member: accepted.peer,
                 };
-                shared.refuse(why.label(), address, &why);
+                shared.refuse_process(accepted.peer, address, &why);
                 return tokio::time::sleep(CLONE_PAUSE).await;
             }
             let visit = path
@@ -272,7 +272,8 @@ impl Shared {
                     let read = Process::read(&frame).and_then(|(it, _)| {
                         self.introduction.check_origin(it).map(|()| it.incarnation)
                     });
-                    let read = read.inspect_err(|why| self.refuse(why.label(), address, why));
+                    let read =
+                        read.inspect_err(|why| self.refuse_process(theirs.from, address, why));
                     process = Some(read.ok()?);
                 }
                 Some(Accepted {
@@ -292,6 +293,12 @@ impl Shared {
                 None
             }
         }
+    }
+
+    /// Refuses a process that has passed the handshake as this member.
+    fn refuse_process(&self, member: ReplicaId, address: SocketAddr, why: &RefusedPeer) {
+        self.peers.impostor.note(member, address.ip(), why);
+        self.refuse(why.label(), address, why);
     }
 
     fn refuse(&self, reason: &'static str, address: SocketAddr, why: &dyn std::fmt::Display) {

@@ -1,0 +1,32 @@
+//! Remembers the last process that was refused although it has a member's identity: a clone, or one
+//! that was restored from another snapshot. `quorate status` names it.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use arc_swap::ArcSwapOption;
+use quorate_types::ReplicaId;
+
+use super::handshake::RefusedPeer;
+
+/// While such a process runs, it connects again much sooner.
+const SHOWN: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(crate) struct Impostor(ArcSwapOption<(Instant, String)>);
+
+impl Impostor {
+    pub(super) fn note(&self, member: ReplicaId, host: IpAddr, why: &RefusedPeer) {
+        if matches!(why, RefusedPeer::Clone { .. } | RefusedPeer::OtherOrigin) {
+            let text = format!("it refuses server {member} at {host}: {why}");
+            self.0.store(Some(Arc::new((Instant::now(), text))));
+        }
+    }
+
+    /// Describes it for people, unless it has stopped connecting.
+    pub(crate) fn describe(&self) -> Option<String> {
+        let (at, text) = &*self.0.load_full()?;
+        (at.elapsed() < SHOWN).then(|| text.clone())
+    }
+}
