@@ -125,7 +125,7 @@ fn hint_of_client(error: &ClientError) -> Option<&'static str> {
         Api::BadTransfer => "`quorate status` shows the members and their progress",
         Api::NewerContract => "use a `quorate` of the servers' version, or upgrade the servers",
         Api::Overloaded => {
-            "the servers refused it because they are overloaded; nothing was done: try again later"
+            "nothing was done: try again later. `quorate status` shows overload and short memory, `quorate overload` the rate limits"
         }
         Api::PermissionDenied => {
             "use a certificate (--cert, --key) or a user (--user; QUORATE_PASSWORD) that may do this; `quorate access list` shows who may do what"

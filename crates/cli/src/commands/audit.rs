@@ -169,7 +169,7 @@ pub(super) fn moment(text: &str) -> Result<WallTime, String> {
     if text.trim().parse::<u64>().is_ok_and(|it| it >= 19_700_101) {
         return Err("this may be a date, a Unix time or seconds ago: write a date with dashes, or add a unit".into());
     }
-    match duration(text) {
+    match duration(text.trim_end().strip_suffix(" ago").unwrap_or(text)) {
         Ok(ago) => {
             let ago = u64::try_from(ago.as_millis()).unwrap_or(u64::MAX);
             Ok(WallTime(now().0.saturating_sub(ago)))
@@ -290,8 +290,10 @@ mod tests {
         assert_eq!(moment("2026-12-01 10:00:05Z"), at(1_796_119_205));
         assert_eq!(moment("2026-12-01"), at(1_796_083_200));
         let day = 24 * 3_600_000;
-        let ago = now().0 - moment("1d").unwrap().0;
-        assert!((day - 1_000..=day + 1_000).contains(&ago), "{ago}");
+        for text in ["1d", "1d ago", "24 hours ago"] {
+            let ago = now().0 - moment(text).unwrap().0;
+            assert!((day - 1_000..=day + 1_000).contains(&ago), "{text}: {ago}");
+        }
         for wrong in [
             "",
             "soon",

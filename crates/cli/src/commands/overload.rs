@@ -69,7 +69,13 @@ async fn change(client: &Client, verb: &Verb) -> anyhow::Result<()> {
         } => client.pin_mode(Some(ClusterMode::Degraded)).await?,
         Verb::Unpin => client.pin_mode(None).await?,
         Verb::Limit { name, rate } => client.limit_rate(&user(name)?, *rate).await?,
-        Verb::Unlimit { name } => client.limit_rate(&user(name)?, 0).await?,
+        Verb::Unlimit { name } => {
+            let user = user(name)?;
+            if !(client.overload().await?.rate_limits).contains_key(user.as_str()) {
+                crate::output::note(format!("note: {:?} has no limit", user.as_str()));
+            }
+            client.limit_rate(&user, 0).await?
+        }
     };
     Ok(())
 }

@@ -59,6 +59,8 @@ async fn a_limited_user_gets_its_rate_and_the_sdk_waits_for_it() {
     assert!(began.elapsed() >= Duration::from_secs(2), "five are free");
     let said = cluster.run(&["overload", "unlimit", "anonymous"]).ok();
     assert_eq!(said, "the mode is normal\n");
+    let again = cluster.run(&["overload", "unlimit", "anonymous"]);
+    assert!(again.code == 0 && again.err.contains("has no limit"));
 }
 
 #[test]

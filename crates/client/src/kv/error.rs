@@ -90,7 +90,8 @@ impl Attempt {
         let (kind, fault) = meaning(status);
         // Name the server only if the failure is its own, and not the request's.
         let message = if fault == KvFault::Unreachable || kind == ErrorKind::Unknown {
-            format!("{address}: {}", api.message)
+            // Only `of_write` may say that something may have been applied.
+            format!("{address}: {}", api.of_read().message)
         } else {
             status.message().to_owned()
         };
@@ -247,6 +248,8 @@ mod tests {
         assert_eq!(error.kind(), kind, "{status:?}");
         let says = error.to_string().contains("may have been applied");
         assert_eq!(says, maybe_applied, "{error}");
+        let read = Attempt::from_status("s1", status).of_read("get a");
+        assert!(!read.to_string().contains("applied"), "{read}");
     }
 
     #[test]
