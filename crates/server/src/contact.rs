@@ -29,6 +29,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const LEASE_PATIENCE: Duration = Duration::from_millis(500);
 /// Round trips added to that. A healthy follower needs up to three to confirm that it is current.
 const PATIENCE_ROUND_TRIPS: u32 = 4;
+/// A longer round trip is a queue on the link, and so lag, not distance.
+const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
@@ -88,7 +90,7 @@ impl Contact {
 
     pub(crate) fn note_round_trip(&self, round_trip: Duration) {
         self.0.send_if_modified(|it| {
-            it.round_trip = round_trip;
+            it.round_trip = round_trip.min(ROUND_TRIP_MAX);
             false
         });
     }
@@ -226,5 +228,7 @@ mod tests {
         assert!(contact.is_unfit_for_leases());
         contact.note_round_trip(Duration::from_millis(500));
         assert!(!contact.is_unfit_for_leases());
+        contact.note_round_trip(Duration::from_millis(1_500));
+        assert_eq!(contact.lease_patience(), Duration::from_millis(2_500));
     }
 }
