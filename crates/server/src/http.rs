@@ -8,6 +8,7 @@ mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
 pub(crate) mod pacer;
+mod read_ahead;
 mod record;
 mod request_size;
 mod send_away;
@@ -21,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, Version, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -45,6 +46,7 @@ use tonic::codegen::Service as _;
 use self::kind::Kind;
 use self::meter::Meter;
 use self::pacer::{Paced, Pacer, yield_to_ready};
+use self::read_ahead::{Peaks, ReadAhead};
 pub(crate) use self::send_away::Connection;
 use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
@@ -91,6 +93,7 @@ struct Service {
     routes: Arc<Routes>,
     meter: Arc<Meter>,
     slot: Arc<Slot>,
+    read_ahead: Arc<ReadAhead>,
 }
 
 impl hyper::service::Service<Request<Incoming>> for Service {
@@ -109,8 +112,16 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         if Gate::is_for_leases(request.uri().path()) {
             request.extensions_mut().insert(self.connection.clone());
         }
+        // HTTP/1 leaves unread requests in the socket.
+        let is_stream =
+            request.version() == Version::HTTP_2 && kind::streams_requests(request.uri().path());
+        let read_ahead = is_stream.then(|| Arc::clone(&self.read_ahead));
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
+            let request = match read_ahead {
+                Some(read_ahead) => request.map(|body| read_ahead.wrap(body)),
+                None => request,
+            };
             Box::pin(async move {
                 match &routes.gate {
                     Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
@@ -199,6 +210,7 @@ async fn accept_forever(
     } = parts;
     let routes = Arc::new(routes);
     let (slots, redials) = (Slots::new(connections_max), Arc::<Redials>::default());
+    let peaks = Peaks::new(Arc::clone(&routes.admission));
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
     for accepted in 0_u64.. {
         while connections.try_join_next().is_some() {}
@@ -233,10 +245,11 @@ async fn accept_forever(
             redials: Arc::clone(&redials),
         };
         let (pacer, closed) = (Arc::clone(pacer), Arc::clone(&closed));
+        let read_ahead = peaks.open(accepted);
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
-            let evicted = slot.evicted.clone();
-            let serving = serve(stream, (place, slot), tls, routes, &pacer, connection);
+            let (evicted, shares) = (slot.evicted.clone(), (place, slot, read_ahead));
+            let serving = serve(stream, shares, tls, routes, &pacer, connection);
             if let Some(Err(error)) = evicted.run_until_cancelled(Box::pin(serving)).await {
                 metrics.http_garbage.increment(1);
                 let is_limit = limits::is_exceeded(error.as_ref());
@@ -272,7 +285,7 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 async fn serve(
     stream: TcpStream,
-    (place, slot): (OwnedSemaphorePermit, Arc<Slot>),
+    (place, slot, read_ahead): (OwnedSemaphorePermit, Arc<Slot>, Arc<ReadAhead>),
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
     pacer: &Arc<Pacer>,
@@ -292,6 +305,7 @@ async fn serve(
         connection,
         meter: Meter::new(Arc::clone(&routes.admission), pacer),
         slot,
+        read_ahead,
         routes: Arc::clone(&routes),
     };
     match tls {
@@ -323,6 +337,7 @@ where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     let (builder, send_away) = (limits::builder(), service.connection.closing.clone());
+    let exceeded = service.read_ahead.exceeded.clone();
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket), service);
     let serving = async {
         let mut connection = std::pin::pin!(connection);
@@ -332,7 +347,8 @@ where
         connection.as_mut().graceful_shutdown();
         connection.await
     };
-    PolledLast::new(serving).await
+    let served = PolledLast::new(exceeded.run_until_cancelled(serving)).await;
+    served.unwrap_or_else(|| Err(limits::TooManyUnread.into()))
 }
 
 /// All routes of the client port.

@@ -31,6 +31,11 @@ impl Admission {
             false => Err(self.refuse(Class::Writes)),
         }
     }
+
+    /// The memory for the requests that wait on streams.
+    pub(crate) fn read_ahead_budget(&self) -> usize {
+        self.memory.keep_alive_budget() / 2
+    }
 }
 
 /// What one request holds, until this is dropped.

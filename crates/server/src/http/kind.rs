@@ -66,6 +66,18 @@ impl Kind {
     }
 }
 
+/// Whether a client may send any number of requests in one such call.
+pub(super) fn streams_requests(path: &str) -> bool {
+    matches!(
+        path.rsplit_once('/').unwrap_or_default(),
+        ("/etcdserverpb.Lease", "LeaseKeepAlive")
+            | ("/etcdserverpb.Watch", _)
+            | ("/v3/lease" | "/v3beta/lease", "keepalive")
+            | ("/v3" | "/v3beta", "watch")
+            | ("/quorate.v1.Quorate", "Node")
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use quorate_types::Action;

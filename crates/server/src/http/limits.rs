@@ -27,7 +27,11 @@ const LATE_FRAMES_MAX: usize = 1 << 24;
 /// stream's window, which etcd's Go client fills with keep-alives of 15 bytes.
 const CONNECTION_WINDOW_BYTES: u32 = 64 * 1024 * 1024;
 /// What a client can send of a request before it learns of a refusal.
-const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
+pub(super) const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
+
+#[derive(Debug, thiserror::Error)]
+#[error("unanswered requests on streams take an eighth of the memory, and it has sent the most")]
+pub(super) struct TooManyUnread;
 
 /// How many clients fit beside the files that the server needs itself.
 pub(crate) fn connections_max() -> usize {
@@ -61,5 +65,7 @@ pub(super) fn builder() -> auto::Builder<TokioExecutor> {
 pub(super) fn is_exceeded(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |it| (*it).source());
     let found = causes.find_map(|it| it.downcast_ref::<h2::Error>());
-    found.is_some_and(|it| it.is_library() && it.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM))
+    let is_limit =
+        |it: &h2::Error| it.is_library() && it.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM);
+    error.is::<TooManyUnread>() || found.is_some_and(is_limit)
 }
