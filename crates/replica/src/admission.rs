@@ -4,17 +4,16 @@
 //! Each [`Class`] has a capacity of its own, and a fair queue in front of it. Vital work has no
 //! class, and stays fast because little else is under way.
 
+mod growth;
 mod queue;
 mod turns;
 
 use std::time::Duration;
 
-use quorate_coord::kv::KvOp;
 use quorate_coord::{Command, OperationCommand, ShardCommand, State};
 use quorate_types::Time;
 
 pub use self::queue::{Cost, FairQueue, Flow, Ticket};
-use crate::snapshot_pace::txn_entries;
 
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// A wait of this length counts as overload, until none was as long for [`CALM_TIME`].
@@ -139,8 +138,8 @@ pub struct WriteCost {
     pub class: Class,
     /// How much of the capacity it uses.
     pub cost: Cost,
-    /// Whether it may add keys, leases or groups. Other commands pass when memory is short, since
-    /// they may be the way out.
+    /// Whether it adds data. Other commands pass when memory is short, since they may be the way
+    /// out.
     pub grows: bool,
 }
 
@@ -169,28 +168,10 @@ impl WriteCost {
                 size.max(WRITE_BYTES_MIN * effort.max(1) as u64),
             ),
         };
-        let grows = match command {
-            // A large transaction fills the log, even if it only deletes.
-            Command::Kv { op, .. } => {
-                let is_large = matches!(op, KvOp::Txn(_)) && size >= BULK_BYTES;
-                puts(op) || is_large || txn_entries(op) > FLAT_ENTRIES_MAX
-            }
-            Command::CreateGroups { .. }
-            | Command::CreateShards { .. }
-            | Command::GrantLease { .. } => true,
-            _ => false,
-        };
+        let grows = growth::grows(command);
         let bytes = size + REQUEST_BYTES;
         let cost = Cost { units, bytes };
         Some(Self { class, cost, grows })
-    }
-}
-
-fn puts(op: &KvOp) -> bool {
-    match op {
-        KvOp::Put(_) => true,
-        KvOp::Txn(txn) => txn.success.iter().chain(&txn.failure).any(puts),
-        KvOp::Range(_) | KvOp::DeleteRange(_) => false,
     }
 }
 

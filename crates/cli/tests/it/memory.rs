@@ -3,9 +3,12 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use prost::Message;
 use quorate_client::{Client, ClientOptions};
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb};
@@ -15,6 +18,11 @@ use crate::harness::{Cluster, Process, eventually};
 
 const LIMIT_MIB: usize = 400;
 const VALUE_BYTES: usize = 1 << 20;
+
+fn framed(request: &impl Message) -> Bytes {
+    let length = u32::try_from(request.encoded_len()).unwrap().to_be_bytes();
+    Bytes::from([&[0], &length[..], &request.encode_to_vec()].concat())
+}
 
 /// A cluster whose first server finds a limit in a mount namespace of its own.
 struct Limited {
@@ -74,22 +82,36 @@ impl Limited {
         assert!(peak_kib >> 10 < LIMIT_MIB, "{peak_kib} KiB");
     }
 
+    async fn connect(&self) -> h2::client::SendRequest<Bytes> {
+        let socket = tokio::net::TcpStream::connect(&self.address).await.unwrap();
+        let (sender, connection) = h2::client::handshake(socket).await.unwrap();
+        tokio::spawn(connection);
+        sender.ready().await.unwrap()
+    }
+
+    fn head(&self, path: &str) -> http::Request<()> {
+        let head = http::Request::post(format!("http://{}/{path}", self.address));
+        (head.header("content-type", "application/grpc").body(())).unwrap()
+    }
+
+    async fn is_refused(&self, path: &str, request: impl Message) -> bool {
+        let mut sender = self.connect().await;
+        let (response, mut up) = sender.send_request(self.head(path), false).unwrap();
+        up.send_data(framed(&request), true).unwrap();
+        tonic::Status::from_header_map(response.await.unwrap().headers())
+            .is_some_and(|it| it.message() == "etcdserver: too many requests")
+    }
+
     /// Sends twice as many calls as fit, all at once, and reads only their headers.
     async fn flood(
         &self,
         path: &str,
         request: impl Message,
     ) -> Vec<Result<http::Response<h2::RecvStream>, h2::Error>> {
-        let socket = tokio::net::TcpStream::connect(&self.address).await.unwrap();
-        let (sender, connection) = h2::client::handshake(socket).await.unwrap();
-        tokio::spawn(connection);
-        let length = u32::try_from(request.encoded_len()).unwrap().to_be_bytes();
-        let body = Bytes::from([&[0], &length[..], &request.encode_to_vec()].concat());
+        let (sender, body) = (self.connect().await, framed(&request));
         let call = async |_| {
-            let head = http::Request::post(format!("http://{}/{path}", self.address));
-            let head = head.header("content-type", "application/grpc").body(());
             let mut sender = sender.clone().ready().await?;
-            let (response, mut up) = sender.send_request(head.unwrap(), false)?;
+            let (response, mut up) = sender.send_request(self.head(path), false)?;
             up.send_data(body.clone(), true)?;
             response.await
         };
@@ -145,6 +167,51 @@ async fn unread_answers_of_calls_and_streams_stay_within_the_limit() {
         let _unread = limited.flood(&path, request).await;
         limited.assert_well().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn roles_count_as_data() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    for n in 0..LIMIT_MIB {
+        let name = format!("{n}{}", "x".repeat(VALUE_BYTES));
+        let add = pb::AuthRoleAddRequest { name };
+        if limited.is_refused("etcdserverpb.Auth/RoleAdd", add).await {
+            let list = pb::AuthRoleListRequest {};
+            assert!(limited.is_refused("etcdserverpb.Auth/RoleList", list).await);
+            return limited.assert_within_limit();
+        }
+    }
+    panic!("no role was refused");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn connections_that_send_on_streams_without_reading_are_closed() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let flood = async |_| {
+        let mut sender = limited.connect().await;
+        let head = limited.head("etcdserverpb.Lease/LeaseKeepAlive");
+        let (_unread, mut up) = sender.send_request(head, false).unwrap();
+        let request = framed(&pb::LeaseKeepAliveRequest { id: i64::MAX });
+        for _ in 0..100_000 {
+            if up.send_data(request.clone(), false).is_err() {
+                return;
+            }
+        }
+        drop(std::future::poll_fn(|cx| up.poll_reset(cx)).await);
+    };
+    // Each takes 10 MiB, of a budget of 50.
+    let floods = FuturesUnordered::from_iter((0..10).map(flood));
+    let closed = tokio::time::timeout(Duration::from_secs(120), floods.take(5).count());
+    assert_eq!(closed.await, Ok(5));
+    limited.assert_well().await;
+    eventually("the closure is logged", || {
+        let log = std::fs::read_to_string(limited.cluster.log_path(0)).unwrap();
+        log.contains("unanswered requests on streams").then_some(())
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]

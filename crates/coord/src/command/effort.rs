@@ -68,7 +68,10 @@ impl State {
             Command::SteerShards { .. } => self.shards().take(enough).count(),
             Command::HostShards { loads, .. } => loads.len(),
             Command::Kv { op, .. } => self.kv_effort(op, enough),
-            Command::Auth { .. } | Command::Access { .. } | Command::RaiseFeatureLevel { .. } => {
+            Command::Auth { change, .. } => {
+                self.enforcing_effort(command) + self.auth().effort(change)
+            }
+            Command::Access { .. } | Command::RaiseFeatureLevel { .. } => {
                 self.enforcing_effort(command)
             }
             Command::Advance => self.kv.sweep_effort(),

@@ -76,7 +76,7 @@ pub struct User {
     /// The hash of the password. `None`: the user can only authenticate by certificate.
     pub password: Option<Secret>,
     /// The names of the user's roles. `root` may be among them without existing as a role.
-    pub roles: BTreeSet<String>,
+    pub roles: BTreeSet<Arc<str>>,
     /// Tokens made at an earlier revision of users and roles are void. Adding the user or changing
     /// the password sets this.
     pub tokens_from: u64,
@@ -210,7 +210,7 @@ impl AuthChange {
     }
 }
 
-/// Users and roles. A clone shares structure.
+/// Users and roles. A clone shares structure, and the names, which can be long.
 ///
 /// # Invariants
 /// - `revision` starts at 1 and rises with every change but enabling, as in etcd.
@@ -221,8 +221,8 @@ impl AuthChange {
 pub struct AuthStore {
     revision: u64,
     token_key: Option<Secret>,
-    users: OrdMap<String, Arc<User>>,
-    roles: OrdMap<String, Arc<Role>>,
+    users: OrdMap<Arc<str>, Arc<User>>,
+    roles: OrdMap<Arc<str>, Arc<Role>>,
 }
 
 impl Default for AuthStore {
@@ -271,7 +271,7 @@ impl AuthStore {
     pub fn users(&self) -> impl Iterator<Item = (&str, &User)> {
         self.users
             .iter()
-            .map(|(name, user)| (name.as_str(), user.as_ref()))
+            .map(|(name, user)| (name.as_ref(), user.as_ref()))
     }
 
     /// A role.
@@ -284,7 +284,22 @@ impl AuthStore {
     pub fn roles(&self) -> impl Iterator<Item = (&str, &Role)> {
         self.roles
             .iter()
-            .map(|(name, role)| (name.as_str(), role.as_ref()))
+            .map(|(name, role)| (name.as_ref(), role.as_ref()))
+    }
+
+    /// Roughly how many users, roles or permissions a change copies or visits.
+    pub(crate) fn effort(&self, change: &AuthChange) -> usize {
+        match change {
+            AuthChange::GrantRole { user, .. } | AuthChange::RevokeRole { user, .. } => {
+                self.user(user).map_or(0, |it| it.roles.len())
+            }
+            AuthChange::GrantPermission { role, .. }
+            | AuthChange::RevokePermission { role, .. } => {
+                self.role(role).map_or(0, |it| it.permissions.len())
+            }
+            AuthChange::DeleteRole { .. } => self.users.len(),
+            _ => 0,
+        }
     }
 
     /// Skips revisions at a restore. Tokens name a revision, so both clusters must not reuse the
@@ -309,9 +324,9 @@ struct Stored {
     revision: u64,
     token_key: Option<Secret>,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    users: OrdMap<String, Arc<User>>,
+    users: OrdMap<Arc<str>, Arc<User>>,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    roles: OrdMap<String, Vec<Permission>>,
+    roles: OrdMap<Arc<str>, Vec<Permission>>,
 }
 
 impl From<AuthStore> for Stored {

@@ -362,6 +362,7 @@ impl Api for ServerApi {
             .state
             .read(&caller, request.0, Action::ChangeAccess, None)
             .await?;
+        let _seat = self.state.admit_list(&caller).await?;
         let state = &version.state;
         let roles = state.grants().filter_map(|(user, grant)| {
             // Other names belong to users of the key space alone.

@@ -13,7 +13,8 @@ use quorate_wire::etcd::etcdserverpb::auth_server::Auth;
 use tonic::{Request, Response, Status};
 
 use super::token::Token;
-use super::{Caller, Etcd, check_size, errors};
+use super::{Caller, Etcd, check_size, convert, errors};
+use crate::admission::answer_copies;
 use crate::publish::Version;
 
 /// Bytes of the key that tokens are signed with.
@@ -62,8 +63,8 @@ fn permission_pb(permission: &Permission) -> authpb::Permission {
     };
     authpb::Permission {
         perm_type: kind.into(),
-        key: permission.range.key.to_vec().into(),
-        range_end: permission.range.range_end.to_vec().into(),
+        key: convert::bytes(&permission.range.key),
+        range_end: convert::bytes(&permission.range.range_end),
     }
 }
 
@@ -119,6 +120,26 @@ impl Etcd {
         caller.check(version.state.auth(), question)?;
         let header = self.header(version.state.kv().revision());
         Ok((version, Some(header)))
+    }
+
+    /// Answers with names of users or roles. They may fill much of the memory, so their size is
+    /// checked before they are copied.
+    async fn list_names<R, T: Send + 'static>(
+        &self,
+        request: &Request<R>,
+        names: impl FnOnce(&AuthStore) -> Result<Vec<&str>, AuthError> + Send + 'static,
+        answer: impl FnOnce(Vec<String>) -> T + Send + 'static,
+    ) -> Result<Response<T>, Status> {
+        let (api, copies) = (Arc::clone(&self.api), 2 * answer_copies());
+        self.aside(&self.caller(request)?, move || {
+            let version = api.publisher.version();
+            let names = names(version.state.auth()).map_err(|it| errors::of_auth(&it))?;
+            let bytes: usize = names.iter().map(|it| it.len() + size_of::<String>()).sum();
+            (api.calls.admission.check_answer(copies * bytes)).map_err(errors::of_refusal)?;
+            let names = names.into_iter().map(str::to_owned).collect();
+            Ok((answer(names), bytes))
+        })
+        .await
     }
 }
 
@@ -231,21 +252,30 @@ impl Auth for Etcd {
     ) -> Result<Response<pb::AuthUserGetResponse>, Status> {
         let name = &request.get_ref().name;
         let question = |auth: &AuthStore, user: Option<&KvCaller>| auth.check_user(user, name);
-        let (version, header) = self.consult(&request, question).await?;
-        let user = version.state.auth().user(name);
-        let user = user.ok_or_else(|| errors::of_auth(&AuthError::UserNotFound))?;
-        let roles = user.roles.iter().cloned().collect();
-        Ok(Response::new(pb::AuthUserGetResponse { header, roles }))
+        let header = self.consult(&request, question).await?.1;
+        let name = name.clone();
+        self.list_names(
+            &request,
+            move |auth| {
+                let user = auth.user(&name).ok_or(AuthError::UserNotFound)?;
+                Ok(user.roles.iter().map(AsRef::as_ref).collect())
+            },
+            move |roles| pb::AuthUserGetResponse { header, roles },
+        )
+        .await
     }
 
     async fn user_list(
         &self,
         request: Request<pb::AuthUserListRequest>,
     ) -> Result<Response<pb::AuthUserListResponse>, Status> {
-        let (version, header) = self.consult(&request, AuthStore::check_admin).await?;
-        let users = version.state.auth().users();
-        let users = users.map(|(name, _)| name.to_owned()).collect();
-        Ok(Response::new(pb::AuthUserListResponse { header, users }))
+        let header = self.consult(&request, AuthStore::check_admin).await?.1;
+        self.list_names(
+            &request,
+            |auth| Ok(auth.users().map(|(name, _)| name).collect()),
+            move |users| pb::AuthUserListResponse { header, users },
+        )
+        .await
     }
 
     async fn user_delete(
@@ -324,25 +354,35 @@ impl Auth for Etcd {
     ) -> Result<Response<pb::AuthRoleGetResponse>, Status> {
         let name = &request.get_ref().role;
         let question = |auth: &AuthStore, user: Option<&KvCaller>| auth.check_role(user, name);
-        let (version, header) = self.consult(&request, question).await?;
-        let role = version.state.auth().role(name);
-        let role = role.ok_or_else(|| errors::of_auth(&AuthError::RoleNotFound))?;
-        let perm = if name == ROOT {
-            vec![everything()]
-        } else {
-            role.permissions().iter().map(permission_pb).collect()
-        };
-        Ok(Response::new(pb::AuthRoleGetResponse { header, perm }))
+        let header = self.consult(&request, question).await?.1;
+        let (name, publisher) = (name.clone(), Arc::clone(&self.api.publisher));
+        self.aside(&self.caller(&request)?, move || {
+            let version = publisher.version();
+            let role = version.state.auth().role(&name);
+            let role = role.ok_or_else(|| errors::of_auth(&AuthError::RoleNotFound))?;
+            let perm = if name == ROOT {
+                vec![everything()]
+            } else {
+                role.permissions().iter().map(permission_pb).collect()
+            };
+            let answer = pb::AuthRoleGetResponse { header, perm };
+            let bytes = prost::Message::encoded_len(&answer);
+            Ok((answer, bytes))
+        })
+        .await
     }
 
     async fn role_list(
         &self,
         request: Request<pb::AuthRoleListRequest>,
     ) -> Result<Response<pb::AuthRoleListResponse>, Status> {
-        let (version, header) = self.consult(&request, AuthStore::check_admin).await?;
-        let roles = version.state.auth().roles();
-        let roles = roles.map(|(name, _)| name.to_owned()).collect();
-        Ok(Response::new(pb::AuthRoleListResponse { header, roles }))
+        let header = self.consult(&request, AuthStore::check_admin).await?.1;
+        self.list_names(
+            &request,
+            |auth| Ok(auth.roles().map(|(name, _)| name).collect()),
+            move |roles| pb::AuthRoleListResponse { header, roles },
+        )
+        .await
     }
 
     async fn role_delete(

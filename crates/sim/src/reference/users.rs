@@ -272,7 +272,8 @@ impl Users {
         let users: BTreeMap<String, User> = found
             .users()
             .map(|(name, user)| {
-                let (roles, tokens_from) = (user.roles.clone(), user.tokens_from);
+                let roles = user.roles.iter().map(ToString::to_string).collect();
+                let tokens_from = user.tokens_from;
                 (name.to_owned(), User { roles, tokens_from })
             })
             .collect();

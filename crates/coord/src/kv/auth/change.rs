@@ -56,7 +56,7 @@ impl AuthStore {
     pub(crate) fn set_root(&mut self, name: &str, is_root: bool) -> bool {
         match self.user_mut(name) {
             Err(_) => false,
-            Ok(user) if is_root => user.roles.insert(ROOT.to_owned()),
+            Ok(user) if is_root => user.roles.insert(ROOT.into()),
             Ok(user) => user.roles.remove(ROOT),
         }
     }
@@ -114,7 +114,7 @@ impl AuthStore {
             roles: BTreeSet::new(),
             tokens_from: self.revision + 1,
         };
-        self.users.insert(name.to_owned(), Arc::new(user));
+        self.users.insert(name.into(), Arc::new(user));
         Ok(())
     }
 
@@ -150,7 +150,7 @@ impl AuthStore {
         if !has_role {
             return Err(AuthError::RoleNotFound);
         }
-        Ok(user.roles.insert(role.to_owned()))
+        Ok(user.roles.insert(role.into()))
     }
 
     fn revoke_role(&mut self, user: &str, role: &str) -> Result<(), AuthError> {
@@ -170,7 +170,7 @@ impl AuthStore {
         if self.roles.contains_key(name) {
             return Err(AuthError::RoleExists);
         }
-        self.roles.insert(name.to_owned(), Arc::default());
+        self.roles.insert(name.into(), Arc::default());
         Ok(())
     }
 
@@ -183,7 +183,7 @@ impl AuthStore {
         }
         let has_it = |user: &Arc<User>| user.roles.contains(name);
         let users: Vec<_> = self.users.iter().filter(|(_, user)| has_it(user)).collect();
-        let users: Vec<String> = users.into_iter().map(|(name, _)| name.clone()).collect();
+        let users: Vec<Arc<str>> = users.into_iter().map(|(name, _)| name.clone()).collect();
         for user in users {
             self.user_mut(&user)
                 .expect("the user was just found")

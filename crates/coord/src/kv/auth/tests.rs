@@ -192,8 +192,7 @@ fn deleting_a_role_takes_it_from_its_users() {
     let mut store = enabled();
     let root = caller(&store, "root");
     check(&mut store, Some(&root), &delete_role("reader"), &Ok(12));
-    let roles: Vec<_> = store.user("app").unwrap().roles.iter().collect();
-    assert_eq!(roles, ["writer"]);
+    assert_eq!(store.user("app").unwrap().roles, ["writer".into()].into());
 }
 
 #[test]
