@@ -2,11 +2,16 @@
 //!
 //! Not part of the replicated state: replicas may disagree on the estimate and still apply alike.
 
+use std::collections::BTreeSet;
+
 use quorate_types::SessionId;
 
 use crate::command::{Command, Envelope, Subcommand};
-use crate::kv::{KeyRange, KvOp, SortTarget};
+use crate::kv::{KeyRange, KvCaller, KvOp, SortTarget};
 use crate::state::State;
+
+/// Asking this many roles for a right takes as long as visiting a key.
+const ROLES_PER_KEY: usize = 32;
 
 impl State {
     /// Roughly how many groups, sessions and keys applying this entry reads or changes. Stops
@@ -67,7 +72,7 @@ impl State {
             Command::CreateShards { count, .. } => *count as usize,
             Command::SteerShards { .. } => self.shards().take(enough).count(),
             Command::HostShards { loads, .. } => loads.len(),
-            Command::Kv { op, .. } => self.kv_effort(op, enough),
+            Command::Kv { caller, op } => self.checked_kv_effort(caller.as_ref(), op, enough),
             Command::Auth { change, .. } => {
                 self.enforcing_effort(command) + self.auth().effort(change)
             }
@@ -108,6 +113,21 @@ impl State {
         1 + self.seat_size(id) + self.kv.lease_keys(id.0).take(enough).count()
     }
 
+    /// With the check of the caller's rights, which also visits the keys of each lease in use.
+    fn checked_kv_effort(&self, caller: Option<&KvCaller>, op: &KvOp, enough: usize) -> usize {
+        let (roles, intervals) = self.auth().roles_and_intervals(caller);
+        let mut sum = self.kv_effort(op, enough);
+        if intervals > 1 {
+            let mut leases = BTreeSet::new();
+            add_leases(op, &mut leases);
+            for lease in leases {
+                let most = intervals.min(enough.saturating_sub(sum));
+                sum += self.kv.lease_keys(lease).take(most).count();
+            }
+        }
+        sum.saturating_mul(1 + roles / ROLES_PER_KEY)
+    }
+
     fn kv_effort(&self, op: &KvOp, enough: usize) -> usize {
         let keys = |range: &KeyRange| 1 + self.kv.count_up_to(range, enough);
         match op {
@@ -133,5 +153,15 @@ impl State {
                 sum
             }
         }
+    }
+}
+
+fn add_leases(op: &KvOp, leases: &mut BTreeSet<u64>) {
+    match op {
+        KvOp::Put(put) => leases.extend(u64::try_from(put.lease).ok().filter(|it| *it != 0)),
+        KvOp::Txn(txn) => {
+            (txn.success.iter().chain(&txn.failure)).for_each(|it| add_leases(it, leases));
+        }
+        KvOp::Range(_) | KvOp::DeleteRange(_) => {}
     }
 }

@@ -1,6 +1,8 @@
 //! Checks of rights. As in versions of etcd after 3.4, nested transactions, and leases and previous
 //! values of puts within transactions, are checked like any other operation.
 
+use std::collections::BTreeSet;
+
 use super::cover::{Cover, End};
 use super::{AuthStore, ROOT, User, cover};
 use crate::kv::{AuthError, Blob, KeyRange, KvCaller, KvOp, Put};
@@ -70,9 +72,20 @@ impl AuthStore {
         if !self.is_enabled() {
             return Ok(());
         }
+        self.check_nested(caller, op, lease_keys, &mut BTreeSet::new())
+    }
+
+    /// `checked` has the leases that have passed. One may take thousands of look-ups.
+    fn check_nested(
+        &self,
+        caller: Option<&KvCaller>,
+        op: &KvOp,
+        lease_keys: LeaseKeys<'_>,
+        checked: &mut BTreeSet<u64>,
+    ) -> Result<(), AuthError> {
         match op {
             KvOp::Range(range) => self.check(caller, &range.range, Right::Read),
-            KvOp::Put(put) => self.check_put(caller, put, lease_keys),
+            KvOp::Put(put) => self.check_put(caller, put, lease_keys, checked),
             KvOp::DeleteRange(delete) => {
                 self.check(caller, &delete.range, Right::Write)?;
                 if delete.prev_kv {
@@ -87,7 +100,7 @@ impl AuthStore {
                 txn.success
                     .iter()
                     .chain(&txn.failure)
-                    .try_for_each(|op| self.check_op(caller, op, lease_keys))
+                    .try_for_each(|op| self.check_nested(caller, op, lease_keys, checked))
             }
         }
     }
@@ -149,6 +162,7 @@ impl AuthStore {
         caller: Option<&KvCaller>,
         put: &Put,
         lease_keys: LeaseKeys<'_>,
+        checked: &mut BTreeSet<u64>,
     ) -> Result<(), AuthError> {
         let range = point(put.key.clone());
         self.check(caller, &range, Right::Write)?;
@@ -156,6 +170,7 @@ impl AuthStore {
         // key to it either.
         if let Ok(lease) = u64::try_from(put.lease)
             && lease != 0
+            && checked.insert(lease)
         {
             self.check_lease(caller, lease, lease_keys)?;
         }
@@ -200,6 +215,17 @@ impl AuthStore {
             from = ends.max().ok_or(AuthError::PermissionDenied)?.clone();
         }
         Ok(())
+    }
+
+    /// What checks of this caller cost: each asks so many roles, and that of a lease looks up at
+    /// most so many intervals.
+    pub(crate) fn roles_and_intervals(&self, caller: Option<&KvCaller>) -> (usize, usize) {
+        let user = caller.and_then(|it| self.user(&it.user));
+        user.filter(|it| self.is_enabled() && !is_root(it))
+            .map_or((0, 0), |user| {
+                let intervals = self.covers(user, Right::Write).map(Cover::interval_count);
+                (user.roles.len(), intervals.sum())
+            })
     }
 
     fn covers<'a>(

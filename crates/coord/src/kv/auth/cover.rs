@@ -62,6 +62,10 @@ impl Cover {
         Self(merged)
     }
 
+    pub(super) fn interval_count(&self) -> usize {
+        self.0.len()
+    }
+
     /// The interval that includes a key.
     pub(super) fn holding(&self, key: &[u8]) -> Option<(&Blob, &End)> {
         let after = self.0.partition_point(|(begin, _)| begin.as_bytes() <= key);

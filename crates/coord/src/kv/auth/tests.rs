@@ -355,6 +355,31 @@ fn keys_of_a_lease_in_one_permitted_range_take_two_look_ups() {
 }
 
 #[test]
+fn a_transaction_checks_each_of_its_leases_once() {
+    let (store, leases) = (enabled(), std::cell::RefCell::new(Vec::new()));
+    let keys = |lease, _| {
+        leases.borrow_mut().push(lease);
+        None
+    };
+    let put = |lease| {
+        KvOp::Put(Put {
+            key: "k".into(),
+            lease,
+            ..Put::default()
+        })
+    };
+    let txn = KvOp::Txn(Txn {
+        success: [7, 8, 7, 7].map(put).into(),
+        ..Txn::default()
+    });
+    assert_eq!(
+        store.check_op(Some(&caller(&store, "app")), &txn, &keys),
+        Ok(())
+    );
+    assert_eq!(leases.take(), [7, 8]);
+}
+
+#[test]
 fn users_and_roles_are_shown_to_root_and_to_those_who_have_them() {
     let store = enabled();
     let (app, denied) = (caller(&store, "app"), Err(AuthError::PermissionDenied));
