@@ -238,7 +238,11 @@ impl Auth for Etcd {
         let request = request.into_inner();
         let password = match request.options {
             Some(options) if options.no_password => None,
-            _ => Some(self.passwords.hash(request.password).await?),
+            _ => Some(
+                self.passwords
+                    .choose(request.password, &request.hashed_password)
+                    .await?,
+            ),
         };
         let name = request.name;
         let change = AuthChange::AddUser { name, password };
@@ -306,12 +310,15 @@ impl Auth for Etcd {
             .auth()
             .user(&name)
             .is_some_and(|it| it.password.is_none());
-        if has_none && request.password.is_empty() {
+        if has_none && request.password.is_empty() && request.hashed_password.is_empty() {
             return Err(Status::invalid_argument(
                 "quorate: the password is empty, which would let anybody log in as this user",
             ));
         }
-        let password = self.passwords.hash(request.password).await?;
+        let password = self
+            .passwords
+            .choose(request.password, &request.hashed_password)
+            .await?;
         let change = AuthChange::ChangePassword { name, password };
         let header = self.change_as(&caller, change).await?;
         Ok(Response::new(pb::AuthUserChangePasswordResponse { header }))

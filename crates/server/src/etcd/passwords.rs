@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use quorate_coord::kv::Secret;
 use quorate_types::Principal;
 use tonic::Status;
@@ -17,6 +18,8 @@ use crate::admission::Admission;
 
 /// bcrypt ignores the rest of a longer password.
 const PASSWORD_BYTES_MAX: usize = 72;
+/// A login with a client's hash of a higher cost would hold up all others for seconds.
+const HASHED_COST_MAX: u32 = 15;
 const VERIFIED_MAX: usize = 65_536;
 /// After a wrong password, a user's logins all queue for this long. Otherwise a guesser could take
 /// each wait for a failure, and try passwords without paying for bcrypt.
@@ -48,11 +51,35 @@ impl Passwords {
         self.token_ttl
     }
 
+    /// What to store for a new password: the client's hash in base64 if it sent one, else ours.
+    ///
+    /// # Errors
+    /// The client's hash is none of bcrypt, or too costly. Otherwise as [`hash`](Self::hash).
+    pub(super) async fn choose(&self, password: String, hashed: &str) -> Result<Secret, Status> {
+        if hashed.is_empty() {
+            return self.hash(password).await;
+        }
+        let decoded = BASE64_STANDARD.decode(hashed).unwrap_or_default();
+        let cost_max = HASHED_COST_MAX.max(self.cost);
+        let text = std::str::from_utf8(&decoded)
+            .ok()
+            .filter(|it| it.is_ascii());
+        match text.map(str::parse::<bcrypt::HashParts>) {
+            Some(Ok(parts)) if (4..=cost_max).contains(&parts.get_cost()) => {
+                Ok(Secret::from(decoded.as_slice()))
+            }
+            _ => Err(Status::invalid_argument(format!(
+                "quorate: `hashedPassword` must be a bcrypt hash with a cost from 4 to {cost_max}, \
+                 in base64; or send `password` instead"
+            ))),
+        }
+    }
+
     /// Hashes a new password.
     ///
     /// # Errors
     /// The password is too long, or too many requests wait.
-    pub(super) async fn hash(&self, password: String) -> Result<Secret, Status> {
+    async fn hash(&self, password: String) -> Result<Secret, Status> {
         if password.len() > PASSWORD_BYTES_MAX {
             return Err(Status::invalid_argument(format!(
                 "bcrypt: password length exceeds {PASSWORD_BYTES_MAX} bytes"
@@ -204,6 +231,19 @@ mod tests {
         assert!(passwords.hash(longest.clone()).await.is_ok());
         let refused = passwords.hash(longest + "y").await.unwrap_err();
         assert_eq!(refused.code(), tonic::Code::InvalidArgument);
+    }
+
+    #[tokio::test]
+    async fn a_clients_hash_is_stored_if_it_is_a_usable_one() {
+        let passwords = start();
+        let choose = async |text: &[u8]| {
+            let hashed = BASE64_STANDARD.encode(text);
+            passwords.choose(String::new(), &hashed).await
+        };
+        let theirs = hash("secret", 4);
+        assert_eq!(choose(theirs.as_bytes()).await.unwrap(), theirs);
+        let costly = [b"$2b$31", &theirs.as_bytes()[6..]].concat();
+        assert!(choose(&costly).await.is_err() && choose(b"secret").await.is_err());
     }
 
     #[tokio::test]
