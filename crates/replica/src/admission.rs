@@ -168,7 +168,7 @@ impl WriteCost {
                 size.max(WRITE_BYTES_MIN * effort.max(1) as u64),
             ),
         };
-        let grows = growth::grows(command);
+        let grows = growth::grows(command, state);
         let bytes = size + REQUEST_BYTES;
         let cost = Cost { units, bytes };
         Some(Self { class, cost, grows })

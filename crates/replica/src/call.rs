@@ -229,7 +229,7 @@ pub enum Refusal {
         leader: Option<ReplicaId>,
     },
     /// Too many calls are waiting.
-    #[error("too many requests are waiting; retry after {retry_after_ms} ms")]
+    #[error("refused for overload, short memory or a rate limit; retry after {retry_after_ms} ms")]
     Overloaded {
         /// When to try again, in milliseconds.
         retry_after_ms: u64,

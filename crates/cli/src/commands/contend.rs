@@ -418,7 +418,7 @@ async fn close(session: Session) {
     }
 }
 
-/// Servers that are short of memory refuse to create even a group that exists.
+/// Whether a few groups all exist. That spares a write, and a list of all groups with their prefix.
 async fn all_exist(client: &Client, groups: &[GroupName]) -> bool {
     let found =
         futures_util::future::try_join_all(groups.iter().take(100).map(|it| client.get_group(it)));

@@ -1,15 +1,18 @@
 //! Which commands are refused while memory is short (docs/guides/overload.md#memory).
 
 use quorate_coord::kv::{AuthChange, KvOp};
-use quorate_coord::{AccessChange, Command, OperationCommand};
+use quorate_coord::{AccessChange, Command, OperationCommand, State};
 use quorate_types::ShardOrder;
 
 use super::{BULK_BYTES, FLAT_ENTRIES_MAX};
 use crate::snapshot_pace::txn_entries;
 
+/// Smaller settings may always be changed: an operator needs that, as to pause a failover.
+const LARGE_SPEC_BYTES: usize = 1 << 10;
+
 /// Whether a flood of such commands could fill the memory. Every command is listed, so that the
 /// compiler asks about each new one.
-pub(super) fn grows(command: &Command) -> bool {
+pub(super) fn grows(command: &Command, state: &State) -> bool {
     match command {
         // A large transaction fills the log, even if it only deletes.
         Command::Kv { op, .. } => {
@@ -24,13 +27,15 @@ pub(super) fn grows(command: &Command) -> bool {
                 | AuthChange::GrantPermission { .. }
         ),
         Command::Access { change } => matches!(change, AccessChange::Grant { .. }),
-        Command::SteerShards { order } => {
-            matches!(order, ShardOrder::Split { .. } | ShardOrder::Change { .. })
-        }
+        // Nodes create their groups at each start.
+        Command::CreateGroups { groups } => groups.iter().any(|it| state.group(&it.0).is_none()),
+        Command::UpdateGroup { spec, .. } => spec.size_bytes() >= LARGE_SPEC_BYTES,
+        Command::SteerShards { order } => match order {
+            ShardOrder::Change { spec, .. } => spec.group.size_bytes() >= LARGE_SPEC_BYTES,
+            _ => matches!(order, ShardOrder::Split { .. }),
+        },
         Command::Operations(command) => matches!(command, OperationCommand::Start(_)),
-        Command::CreateGroups { .. }
-        | Command::UpdateGroup { .. }
-        | Command::CreateShards { .. }
+        Command::CreateShards { .. }
         | Command::GrantLease { .. }
         | Command::StartOperation { .. } => true,
         // Tenures and data depend on what sessions send.
