@@ -185,6 +185,7 @@ pub(crate) struct Admission {
     reserved_bytes: Arc<AtomicUsize>,
     request_bytes: AtomicUsize,
     keep_alive_bytes: Arc<AtomicUsize>,
+    renewal_bytes: Arc<AtomicUsize>,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
@@ -208,6 +209,7 @@ impl Admission {
             reserved_bytes: Arc::default(),
             request_bytes: AtomicUsize::new(0),
             keep_alive_bytes: Arc::default(),
+            renewal_bytes: Arc::default(),
             buckets: Mutex::default(),
             metrics,
         }

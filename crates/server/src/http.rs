@@ -46,7 +46,7 @@ use tonic::codegen::Service as _;
 use self::kind::Kind;
 use self::meter::Meter;
 use self::pacer::{Paced, Pacer, yield_to_ready};
-use self::read_ahead::{Peaks, ReadAhead};
+use self::read_ahead::{Ledger, ReadAhead};
 pub(crate) use self::send_away::Connection;
 use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
@@ -112,24 +112,29 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         if Gate::is_for_leases(request.uri().path()) {
             request.extensions_mut().insert(self.connection.clone());
         }
+        let kind = Kind::of(request.uri().path());
         // HTTP/1 leaves unread requests in the socket.
         let is_stream =
             request.version() == Version::HTTP_2 && kind::streams_requests(request.uri().path());
         let read_ahead = is_stream.then(|| Arc::clone(&self.read_ahead));
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
-            let request = match read_ahead {
+            let request = match &read_ahead {
                 Some(read_ahead) => request.map(|body| read_ahead.wrap(body)),
                 None => request,
             };
             Box::pin(async move {
-                match &routes.gate {
+                let response = match &routes.gate {
                     Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
                     _ => routes.router.clone().call(request).await.into_response(),
+                };
+                // The meter counts the answers of watches.
+                match read_ahead.filter(|_| kind == Kind::KeepAlive) {
+                    Some(read_ahead) => response.map(|body| read_ahead.count_answers(body)),
+                    None => response,
                 }
             })
         };
-        let kind = Kind::of(request.uri().path());
         if matches!(kind, Kind::Vital | Kind::KeepAlive) {
             self.slot.protect();
         }
@@ -210,7 +215,7 @@ async fn accept_forever(
     } = parts;
     let routes = Arc::new(routes);
     let (slots, redials) = (Slots::new(connections_max), Arc::<Redials>::default());
-    let peaks = Peaks::new(Arc::clone(&routes.admission));
+    let ledger = Ledger::new(Arc::clone(&routes.admission));
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
     for accepted in 0_u64.. {
         while connections.try_join_next().is_some() {}
@@ -245,7 +250,7 @@ async fn accept_forever(
             redials: Arc::clone(&redials),
         };
         let (pacer, closed) = (Arc::clone(pacer), Arc::clone(&closed));
-        let read_ahead = peaks.open(accepted);
+        let read_ahead = ledger.open(accepted);
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
             let (evicted, shares) = (slot.evicted.clone(), (place, slot, read_ahead));

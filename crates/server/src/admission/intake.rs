@@ -15,6 +15,8 @@ use super::{Admission, Counted};
 const ASSURED_BYTES: usize = 32 << 10;
 /// What an open stream of keep-alives takes.
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
+/// What a keep-alive takes until it is answered.
+const RENEWAL_BYTES: usize = 1 << 10;
 
 impl Admission {
     /// Counts a stream of keep-alives by the same rule. Its budget is separate, so only a leak of
@@ -30,6 +32,12 @@ impl Admission {
             true => Ok(counted),
             false => Err(self.refuse(Class::Writes)),
         }
+    }
+
+    /// Counts a keep-alive beyond the few that its stream may always have under way, if it fits.
+    pub(crate) fn try_renewal(&self) -> Option<Counted> {
+        let counted = Counted::add(&self.renewal_bytes, RENEWAL_BYTES);
+        (self.renewal_bytes.load(Relaxed) <= self.memory.keep_alive_budget() / 4).then_some(counted)
     }
 
     /// The memory for the requests that wait on streams.

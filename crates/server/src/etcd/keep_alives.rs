@@ -9,19 +9,36 @@ use std::time::Duration;
 
 use futures_util::future::Either;
 use futures_util::{FutureExt, Stream, StreamExt, stream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
 use super::errors;
+use crate::admission::Counted;
 
 /// Concurrent keep-alives of one stream, and how many leases may be late beside them.
 const TOGETHER: usize = 256;
+/// A stream may always have this many under way. All streams share the memory for further ones.
+const ASSURED: usize = 4;
 /// How long a slow answer may hold back the later ones of its stream.
 const IN_ORDER_TIME: Duration = Duration::from_millis(200);
+
+/// The right to have one keep-alive under way: assured, or from the shared memory.
+type Place = Either<OwnedSemaphorePermit, Counted>;
+
+/// Waits only for the stream's own places, so that no stalled stream holds up another.
+async fn take_place(assured: Arc<Semaphore>, try_shared: impl Fn() -> Option<Counted>) -> Place {
+    if assured.available_permits() == 0
+        && let Some(shared) = try_shared()
+    {
+        return Either::Right(shared);
+    }
+    Either::Left(assured.acquire_owned().await.expect("it is never closed"))
+}
 
 /// The state of a request after at most [`IN_ORDER_TIME`].
 enum Tried<T, F> {
     Answered(Result<T, Status>),
-    Late(i64, Pin<Box<F>>),
+    Late(i64, Pin<Box<F>>, Place),
     /// An earlier request for its lease is late, and answers this one too.
     Repeat,
 }
@@ -43,7 +60,7 @@ impl Repeats {
 }
 
 async fn try_in_order<T, F: Future<Output = Result<T, Status>>>(
-    id: Result<i64, Status>,
+    (id, place): (Result<i64, Status>, Place),
     answer: impl Fn(i64) -> F,
     repeats: Repeats,
 ) -> Tried<T, F> {
@@ -63,15 +80,19 @@ async fn try_in_order<T, F: Future<Output = Result<T, Status>>>(
         return Tried::Repeat;
     }
     repeats.lock().insert(id, 0);
-    Tried::Late(id, pending)
+    Tried::Late(id, pending, place)
 }
 
 /// Answers each lease id. The first error ends the stream, as in etcd.
 pub(super) fn answer_all<T: Clone, F: Future<Output = Result<T, Status>>>(
     ids: impl Stream<Item = Result<i64, Status>>,
     answer: impl Fn(i64) -> F + Clone,
+    try_shared: impl Fn() -> Option<Counted> + Clone,
 ) -> impl Stream<Item = Result<T, Status>> {
-    let repeats = Repeats::default();
+    let (repeats, assured) = (Repeats::default(), Arc::new(Semaphore::new(ASSURED)));
+    let ids = ids.then(move |id| {
+        take_place(Arc::clone(&assured), try_shared.clone()).map(|place| (id, place))
+    });
     let tried = ids.map({
         let (answer, repeats) = (answer.clone(), repeats.clone());
         move |id| try_in_order(id, answer.clone(), repeats.clone())
@@ -80,19 +101,23 @@ pub(super) fn answer_all<T: Clone, F: Future<Output = Result<T, Status>>>(
     let answers = tried.buffered(TOGETHER).map(move |tried| match tried {
         Tried::Answered(answered) => Either::Left(ready(Some((answered, None)))),
         Tried::Repeat => Either::Left(ready(None)),
-        Tried::Late(id, pending) => {
+        Tried::Late(id, pending, place) => {
             let repeats = repeats.clone();
             Either::Right(pending.map(move |answered| {
                 let count = repeats.lock().remove(&id).filter(|it| *it > 0);
-                Some((answered, count.map(|it| (id, it))))
+                Some((answered, count.map(|it| (id, it, place))))
             }))
         }
     });
     let answers = answers.buffer_unordered(TOGETHER).filter_map(ready);
     // An answer promises a renewal after its request, so the repeats share a new one.
     let answers = answers.flat_map(move |(answered, repeated)| {
-        let renewal = repeated
-            .map(|(id, count)| Either::Right(Box::pin(answer(id)).map(move |it| (it, count))));
+        let renewal = repeated.map(|(id, count, place)| {
+            Either::Right(Box::pin(answer(id)).map(move |it| {
+                drop(place);
+                (it, count)
+            }))
+        });
         stream::iter(std::iter::once(Either::Left(ready((answered, 1)))).chain(renewal))
     });
     let answers = answers.buffer_unordered(TOGETHER);
@@ -112,9 +137,21 @@ mod tests {
             4 => Err(errors::timed_out()),
             _ => Ok(id),
         };
-        let answers = answer_all(stream::iter((1..=5).map(Ok)), answer);
+        let answers = answer_all(stream::iter((1..=5).map(Ok)), answer, || None);
         let answers: Vec<_> = answers.map(Result::ok).collect().await;
         assert_eq!(answers, [Some(2), Some(3), None]);
+    }
+
+    #[tokio::test]
+    async fn without_shared_memory_a_stream_has_only_its_assured_places() {
+        let begun = std::cell::Cell::new(0);
+        let answer = |_| {
+            begun.set(begun.get() + 1);
+            std::future::pending::<Result<(), Status>>()
+        };
+        let mut answers = Box::pin(answer_all(stream::iter((0..100).map(Ok)), answer, || None));
+        assert!(answers.next().now_or_never().is_none());
+        assert_eq!(begun.get(), ASSURED);
     }
 
     #[tokio::test]
@@ -131,7 +168,7 @@ mod tests {
             }
         };
         let ids = std::iter::repeat_n(1, 4 * TOGETHER).chain([2]);
-        let answers = answer_all(stream::iter(ids.map(Ok)), answer).map(Result::unwrap);
+        let answers = answer_all(stream::iter(ids.map(Ok)), answer, || None).map(Result::unwrap);
         let answers = tokio::time::timeout(Duration::from_secs(60), answers.collect::<Vec<_>>());
         assert_eq!(answers.await.unwrap().len(), 4 * TOGETHER + 1);
     }

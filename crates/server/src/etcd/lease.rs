@@ -215,7 +215,7 @@ impl Lease for Etcd {
         let connection = request.extensions().get::<Connection>().cloned();
         let has_password = super::shows_token(request.metadata().as_ref());
         let ids = request.into_inner().map(|it| it.map(|it| it.id));
-        let answers = super::keep_alives::answer_all(ids, move |id| {
+        let answer = move |id| {
             let shared = Arc::clone(&shared);
             async move {
                 let (etcd, caller) = &*shared;
@@ -223,7 +223,9 @@ impl Lease for Etcd {
                 let header = Some(etcd.header(etcd.revision_now()));
                 Ok(pb::LeaseKeepAliveResponse { header, id, ttl })
             }
-        });
+        };
+        let admission = Arc::clone(&self.api.calls.admission);
+        let answers = super::keep_alives::answer_all(ids, answer, move || admission.try_renewal());
         let answers = answers.inspect_err(move |status| {
             if let Some(connection) = connection
                 .as_ref()

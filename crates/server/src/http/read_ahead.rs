@@ -2,6 +2,7 @@
 //!
 //! `h2` takes about 300 bytes for each unread frame, however small, and keeps that memory until the
 //! connection ends. It does not say how many frames wait, so each stream reads ahead to count them.
+//! A connection thus *holds* its peak of frames, and the data of those that still wait.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -10,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use axum::body::Body;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
+use http_body_util::BodyExt;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -18,42 +20,42 @@ use super::limits::STREAM_WINDOW_BYTES;
 use crate::admission::Admission;
 
 const FRAME_BYTES: usize = 320;
-/// A connection's peak is recorded in steps of this many frames.
-const STEP: usize = 64;
+/// What a connection holds is recorded in steps of this size.
+const STEP_BYTES: usize = 20 << 10;
 
-/// The peaks of all connections of a port.
-pub(super) struct Peaks {
+/// What all connections of a port hold.
+pub(super) struct Ledger {
     admission: Arc<Admission>,
     table: Mutex<Table>,
 }
 
 #[derive(Default)]
 struct Table {
-    /// By peak and serial number: the token that closes each connection.
+    /// By the bytes held and serial number: the token that closes each connection.
     connections: BTreeMap<(usize, u64), CancellationToken>,
-    /// The sum of their peaks.
-    frames: usize,
+    /// The sum of those bytes.
+    bytes: usize,
 }
 
 impl Table {
-    fn remove(&mut self, (peak, serial): (usize, u64)) {
-        if self.connections.remove(&(peak, serial)).is_some() {
-            self.frames -= peak;
+    fn remove(&mut self, (bytes, serial): (usize, u64)) {
+        if self.connections.remove(&(bytes, serial)).is_some() {
+            self.bytes -= bytes;
         }
     }
 
-    /// Closes the connections with the highest peaks, until the others fit.
-    fn shed(&mut self, frames_max: usize) {
-        while self.frames > frames_max
-            && let Some(((peak, _), closing)) = self.connections.pop_last()
+    /// Closes the connections that hold the most, until the others fit.
+    fn shed(&mut self, bytes_max: usize) {
+        while self.bytes > bytes_max
+            && let Some(((bytes, _), closing)) = self.connections.pop_last()
         {
-            self.frames -= peak;
+            self.bytes -= bytes;
             closing.cancel();
         }
     }
 }
 
-impl Peaks {
+impl Ledger {
     pub(super) fn new(admission: Arc<Admission>) -> Arc<Self> {
         let table = Mutex::default();
         Arc::new(Self { admission, table })
@@ -66,10 +68,12 @@ impl Peaks {
     /// Begins to count for the connection with this serial number.
     pub(super) fn open(self: &Arc<Self>, serial: u64) -> Arc<ReadAhead> {
         Arc::new(ReadAhead {
-            peaks: Arc::clone(self),
+            ledger: Arc::clone(self),
             serial,
             frames: AtomicUsize::new(0),
             peak: AtomicUsize::new(0),
+            data_bytes: AtomicUsize::new(0),
+            recorded_bytes: AtomicUsize::new(0),
             exceeded: CancellationToken::new(),
         })
     }
@@ -77,21 +81,41 @@ impl Peaks {
 
 /// The waiting frames of one connection's streams.
 pub(super) struct ReadAhead {
-    peaks: Arc<Peaks>,
+    ledger: Arc<Ledger>,
     serial: u64,
     frames: AtomicUsize,
-    /// Changed only under the table's lock.
     peak: AtomicUsize,
+    data_bytes: AtomicUsize,
+    /// Its entry in the table, changed only under the table's lock.
+    recorded_bytes: AtomicUsize,
     /// Cancelled when the connection has to close.
     pub(super) exceeded: CancellationToken,
 }
 
 /// Counts frames as waiting, until this is dropped.
-struct Waiting(Arc<ReadAhead>, usize);
+struct Waiting {
+    connection: Arc<ReadAhead>,
+    frames: usize,
+    data_bytes: usize,
+}
 
 impl Drop for Waiting {
     fn drop(&mut self) {
-        self.0.frames.fetch_sub(self.1, Relaxed);
+        self.connection.frames.fetch_sub(self.frames, Relaxed);
+        (self.connection.data_bytes).fetch_sub(self.data_bytes, Relaxed);
+        self.connection.record();
+    }
+}
+
+/// An answer, which waits until `h2` has sent and dropped it.
+struct Unsent {
+    data: Bytes,
+    _waiting: Waiting,
+}
+
+impl AsRef<[u8]> for Unsent {
+    fn as_ref(&self) -> &[u8] {
+        &self.data
     }
 }
 
@@ -112,6 +136,16 @@ impl ReadAhead {
         ))
     }
 
+    /// Passes on a stream's answers, and counts those that wait for the client.
+    pub(super) fn count_answers(self: Arc<Self>, body: Body) -> Body {
+        Body::new(body.map_frame(move |frame| {
+            frame.map_data(|data| {
+                let _waiting = self.count(1, data.len());
+                Bytes::from_owner(Unsent { data, _waiting })
+            })
+        }))
+    }
+
     /// Reads at most one window ahead, so that flow control still slows the client down.
     async fn read(
         self: Arc<Self>,
@@ -129,39 +163,48 @@ impl ReadAhead {
                 permit
             } else {
                 // Each waiting frame refers to `room`. As many again can arrive in `h2`'s window.
-                let _unseen = self.count(Arc::strong_count(&room));
+                let _unseen = self.count(Arc::strong_count(&room), STREAM_WINDOW_BYTES as usize);
                 let permit = Arc::clone(&room).acquire_many_owned(size).await;
                 permit.expect("it is never closed")
             };
-            if sender.send(Ok((data, self.count(1), permit))).is_err() {
+            let waiting = self.count(1, data.len());
+            if sender.send(Ok((data, waiting, permit))).is_err() {
                 return;
             }
         }
     }
 
-    fn count(self: &Arc<Self>, more: usize) -> Waiting {
-        let frames = self.frames.fetch_add(more, Relaxed) + more;
-        if frames >= self.peak.load(Relaxed) + STEP {
-            self.raise_peak(frames);
+    fn count(self: &Arc<Self>, frames: usize, data_bytes: usize) -> Waiting {
+        let total = self.frames.fetch_add(frames, Relaxed) + frames;
+        self.peak.fetch_max(total, Relaxed);
+        self.data_bytes.fetch_add(data_bytes, Relaxed);
+        self.record();
+        let connection = Arc::clone(self);
+        Waiting {
+            connection,
+            frames,
+            data_bytes,
         }
-        Waiting(Arc::clone(self), more)
     }
 
-    fn raise_peak(&self, frames: usize) {
-        let mut table = self.peaks.lock();
-        let before = self.peak.fetch_max(frames, Relaxed);
-        if before < frames && !self.exceeded.is_cancelled() {
-            table.remove((before, self.serial));
-            (table.connections).insert((frames, self.serial), self.exceeded.clone());
-            table.frames += frames;
-            table.shed(self.peaks.admission.read_ahead_budget() / FRAME_BYTES);
+    fn record(&self) {
+        let held = self.peak.load(Relaxed) * FRAME_BYTES + self.data_bytes.load(Relaxed);
+        if held.abs_diff(self.recorded_bytes.load(Relaxed)) < STEP_BYTES {
+            return;
+        }
+        let mut table = self.ledger.lock();
+        table.remove((self.recorded_bytes.swap(held, Relaxed), self.serial));
+        if !self.exceeded.is_cancelled() {
+            (table.connections).insert((held, self.serial), self.exceeded.clone());
+            table.bytes += held;
+            table.shed(self.ledger.admission.read_ahead_budget());
         }
     }
 }
 
 impl Drop for ReadAhead {
     fn drop(&mut self) {
-        (self.peaks.lock()).remove((self.peak.load(Relaxed), self.serial));
+        (self.ledger.lock()).remove((self.recorded_bytes.load(Relaxed), self.serial));
     }
 }
 
@@ -172,29 +215,38 @@ mod tests {
     use crate::metrics::Metrics;
 
     /// With a budget of this many frames.
-    fn peaks(frames: usize) -> Arc<Peaks> {
+    fn ledger(frames: usize) -> Arc<Ledger> {
         let memory = Memory::with_limit(Some((8 * frames * FRAME_BYTES) as u64));
         let metrics = Arc::new(Metrics::new("1"));
-        Peaks::new(Arc::new(Admission::new(metrics, Arc::new(memory))))
+        Ledger::new(Arc::new(Admission::new(metrics, Arc::new(memory))))
     }
 
     #[test]
     fn the_connection_with_the_highest_peak_is_closed_although_another_grows() {
-        let peaks = peaks(1_000);
-        let [flood, quiet] = [1, 2].map(|serial| peaks.open(serial));
-        drop((flood.count(800), quiet.count(200)));
+        let ledger = ledger(1_000);
+        let [flood, quiet] = [1, 2].map(|serial| ledger.open(serial));
+        drop((flood.count(800, 0), quiet.count(200, 0)));
         assert!(!flood.exceeded.is_cancelled());
-        drop(quiet.count(300));
+        drop(quiet.count(300, 0));
         assert!(flood.exceeded.is_cancelled() && !quiet.exceeded.is_cancelled());
-        drop(flood.count(900));
-        assert_eq!(peaks.lock().frames, 300);
+        drop(flood.count(900, 0));
+        assert_eq!(ledger.lock().bytes, 300 * FRAME_BYTES);
         drop((flood, quiet));
-        assert_eq!(peaks.lock().frames, 0);
+        assert_eq!(ledger.lock().bytes, 0);
+    }
+
+    #[test]
+    fn data_counts_while_it_waits() {
+        let connection = ledger(1_000).open(1);
+        (0..10).for_each(|_| drop(connection.count(1, 200_000)));
+        assert!(!connection.exceeded.is_cancelled());
+        let _waiting = [(); 2].map(|()| connection.count(1, 200_000));
+        assert!(connection.exceeded.is_cancelled());
     }
 
     #[tokio::test]
     async fn a_stream_arrives_whole_and_counts_at_most_two_windows() {
-        let connection = peaks(1 << 20).open(1);
+        let connection = ledger(1 << 20).open(1);
         let frames = (0..100_000_u128).map(|it| Bytes::from(it.to_be_bytes().to_vec()));
         let sent = Vec::from_iter(frames.clone()).concat();
         let body = Body::from_stream(stream::iter(frames.map(Ok::<_, axum::Error>)));
