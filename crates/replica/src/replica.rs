@@ -380,8 +380,8 @@ impl Replica {
         if let (Origin::Local(_), Request::KeepAlive { session, .. }) = (origin, &request) {
             self.silence.spoke(*session, &self.state, now);
         }
-        // Reads pass no admission, and must not crowd out commands, nor those keep-alives
-        // (guarantee 8).
+        // Reads skip admission, so they get less room than commands. Keep-alives get the most, so
+        // that nothing crowds them out (guarantee 8).
         let calls_max = match request {
             Request::Read => self.config.calls_max / 2,
             Request::KeepAlive { .. } => self.config.calls_max * 2,

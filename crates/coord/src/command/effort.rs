@@ -113,7 +113,7 @@ impl State {
         1 + self.seat_size(id) + self.kv.lease_keys(id.0).take(enough).count()
     }
 
-    /// With the check of the caller's rights, which also visits the keys of each lease in use.
+    /// An operation's effort plus that of its permission check, which visits its leases' keys.
     fn checked_kv_effort(&self, caller: Option<&KvCaller>, op: &KvOp, enough: usize) -> usize {
         let (roles, intervals) = self.auth().roles_and_intervals(caller);
         let mut sum = self.kv_effort(op, enough);

@@ -7,14 +7,14 @@ use quorate_types::ShardOrder;
 use super::{BULK_BYTES, FLAT_ENTRIES_MAX};
 use crate::snapshot_pace::txn_entries;
 
-/// Smaller settings may always be changed: an operator needs that, as to pause a failover.
+/// A smaller spec is never refused: operators need such updates, for example to pause a failover.
 const LARGE_SPEC_BYTES: usize = 1 << 10;
 
 /// Whether a flood of such commands could fill the memory. Every command is listed, so that the
 /// compiler asks about each new one.
 pub(super) fn grows(command: &Command, state: &State) -> bool {
     match command {
-        // A large transaction fills the log, even if it only deletes.
+        // A large transaction takes memory as a log entry, even if it only deletes.
         Command::Kv { op, .. } => {
             let is_large = matches!(op, KvOp::Txn(_)) && op.size_bytes() as u64 >= BULK_BYTES;
             puts(op) || is_large || txn_entries(op) > FLAT_ENTRIES_MAX
@@ -38,7 +38,7 @@ pub(super) fn grows(command: &Command, state: &State) -> bool {
         Command::CreateShards { .. }
         | Command::GrantLease { .. }
         | Command::StartOperation { .. } => true,
-        // Tenures and data depend on what sessions send.
+        // Nodes send these, and refusing them could cost a tenure or data.
         Command::OpenSession { .. }
         | Command::Contend { .. }
         | Command::Report { .. }

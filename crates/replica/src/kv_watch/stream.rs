@@ -26,8 +26,9 @@ pub(super) struct Stream<W> {
     pub(super) behind: BTreeSet<WatchKey>,
     /// The last watch that had its turn to catch up.
     turn: WatchKey,
-    /// The watches that catch up first, and how many pieces they have left.
+    /// The watches that catch up while the others wait.
     favoured: Vec<WatchKey>,
+    /// How many more scans `favoured` gets before the others have a turn.
     pieces_left: u32,
     id_next: i64,
     pub(super) queue: VecDeque<KvNotice>,

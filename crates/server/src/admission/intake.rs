@@ -34,7 +34,7 @@ impl Admission {
         }
     }
 
-    /// Counts a keep-alive beyond the few that its stream may always have under way, if it fits.
+    /// Reserves memory for one keep-alive from the budget that all streams share. `None` if full.
     pub(crate) fn try_renewal(&self) -> Option<Counted> {
         let counted = Counted::add(&self.renewal_bytes, RENEWAL_BYTES);
         (self.renewal_bytes.load(Relaxed) <= self.memory.keep_alive_budget() / 4).then_some(counted)

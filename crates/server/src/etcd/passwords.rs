@@ -54,7 +54,7 @@ impl Passwords {
     /// What to store for a new password: the client's hash in base64 if it sent one, else ours.
     ///
     /// # Errors
-    /// The client's hash is none of bcrypt, or too costly. Otherwise as [`hash`](Self::hash).
+    /// The hash is not bcrypt's, or its cost is too high. Without one, as [`hash`](Self::hash).
     pub(super) async fn choose(&self, password: String, hashed: &str) -> Result<Secret, Status> {
         if hashed.is_empty() {
             return self.hash(password).await;

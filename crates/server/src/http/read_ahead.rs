@@ -20,7 +20,7 @@ use super::limits::STREAM_WINDOW_BYTES;
 use crate::admission::Admission;
 
 const FRAME_BYTES: usize = 320;
-/// What a connection holds is recorded in steps of this size.
+/// A connection updates the ledger, which takes a lock, only when its use has changed this much.
 const STEP_BYTES: usize = 20 << 10;
 
 /// What all connections of a port hold.

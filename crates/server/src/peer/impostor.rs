@@ -24,7 +24,7 @@ impl Impostor {
         }
     }
 
-    /// Describes it for people, unless it has stopped connecting.
+    /// The text of the warning, or `None` if no such process was refused within [`SHOWN`].
     pub(crate) fn describe(&self) -> Option<String> {
         let (at, text) = &*self.0.load_full()?;
         (at.elapsed() < SHOWN).then(|| text.clone())

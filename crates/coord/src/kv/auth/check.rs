@@ -75,7 +75,7 @@ impl AuthStore {
         self.check_nested(caller, op, lease_keys, &mut BTreeSet::new())
     }
 
-    /// `checked` has the leases that have passed. One may take thousands of look-ups.
+    /// Skips the leases in `checked`, since checking one can take thousands of look-ups.
     fn check_nested(
         &self,
         caller: Option<&KvCaller>,
@@ -217,8 +217,8 @@ impl AuthStore {
         Ok(())
     }
 
-    /// What checks of this caller cost: each asks so many roles, and that of a lease looks up at
-    /// most so many intervals.
+    /// The number of the caller's roles, and of the key intervals that they may write. Every check
+    /// visits each role, and the check of a lease does one look-up per interval at most.
     pub(crate) fn roles_and_intervals(&self, caller: Option<&KvCaller>) -> (usize, usize) {
         let user = caller.and_then(|it| self.user(&it.user));
         user.filter(|it| self.is_enabled() && !is_root(it))
