@@ -1,7 +1,10 @@
 //! The estimate of what an entry changes is never small for a large entry.
 
 use super::world::{World, done, group, plain};
-use crate::kv::{DeleteRange, KeyRange, KvOp, Put, Range, SortTarget};
+use crate::kv::{
+    Access, AuthChange, DeleteRange, KeyRange, KvCaller, KvOp, Permission, Put, Range, Secret,
+    SortTarget,
+};
 use crate::*;
 use quorate_types::*;
 
@@ -84,4 +87,56 @@ fn effort_of_a_range_is_its_keys_unless_their_values_are_sorted() {
         ..Range::default()
     });
     assert_eq!(effort(&w, kv(sorted)), usize::MAX);
+}
+
+#[test]
+fn effort_of_a_leased_put_counts_each_permitted_range_that_its_check_may_visit() {
+    let mut w = World::new();
+    let lease = w.open_client().id.0.cast_signed();
+    let put = |caller, key: &str| {
+        let key = key.into();
+        let op = KvOp::Put(Put {
+            key,
+            lease,
+            ..Put::default()
+        });
+        Command::Kv { caller, op }
+    };
+    let mut changes = Vec::new();
+    for name in ["root", "app"].map(String::from) {
+        changes.extend([
+            AuthChange::AddRole { name: name.clone() },
+            AuthChange::AddUser {
+                name: name.clone(),
+                password: None,
+            },
+            AuthChange::GrantRole {
+                user: name.clone(),
+                role: name,
+            },
+        ]);
+    }
+    for key in (0..50).map(|at| format!("k{at:02}")) {
+        w.request(RequestKey::Unkeyed, put(None, &key)).unwrap();
+        let range = KeyRange {
+            key: key.as_str().into(),
+            range_end: "".into(),
+        };
+        let (role, access) = ("app".into(), Access::Write);
+        let permission = Permission { access, range };
+        changes.push(AuthChange::GrantPermission { role, permission });
+    }
+    let token_key = Secret::from(b"key".as_slice());
+    changes.push(AuthChange::Enable { token_key });
+    for change in changes {
+        let caller = None;
+        w.apply(Command::Auth { caller, change }).unwrap();
+    }
+    for (user, expected) in [("root", 1), ("app", 51)] {
+        let caller = KvCaller {
+            user: user.into(),
+            ..KvCaller::server()
+        };
+        assert_eq!(effort(&w, put(Some(caller), "k00")), expected);
+    }
 }
