@@ -1,8 +1,8 @@
 //! The rules of admission: what a request costs, how long it may wait, and when waiting means
 //! overload (docs/guides/overload.md). The server does the waiting.
 //!
-//! Each [`Class`] has a capacity of its own, and a fair queue in front of it. Vital work has no
-//! class, and stays fast because little else is under way.
+//! Each [`Class`] has a capacity of its own, and a fair queue in front of it. Every command of a
+//! client has a class. Keep-alives have none, and stay fast because little else is under way.
 
 mod growth;
 mod queue;
@@ -10,9 +10,10 @@ mod turns;
 
 use std::time::Duration;
 
-use quorate_coord::{Command, OperationCommand, ShardCommand, State};
+use quorate_coord::{Command, NameCommand, OperationCommand, ShardCommand, State};
 use quorate_types::Time;
 
+pub use self::growth::Growth;
 pub use self::queue::{Cost, FairQueue, Flow, Ticket};
 
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -39,6 +40,8 @@ const WRITE_BYTES_MIN: u64 = 1 << 10;
 /// A write of this size is bulk, and so is one that visits this many keys or groups.
 const BULK_BYTES: u64 = 16 << 10;
 const BULK_EFFORT: usize = 500;
+/// What each group or replica in a node's request costs, in the log and in memory.
+const ITEM_BYTES: u64 = 128;
 
 /// The kinds of work that cannot take each other's capacity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,16 +56,19 @@ pub enum Class {
     CatchUps,
     /// Hashing and comparing passwords.
     Logins,
+    /// What nodes and agents report or ask for, and what steers an overload.
+    VitalWrites,
 }
 
 impl Class {
     /// All classes, in the order of their numbers.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::Writes,
         Self::BulkWrites,
         Self::RangeReads,
         Self::CatchUps,
         Self::Logins,
+        Self::VitalWrites,
     ];
 
     /// Its name in metrics.
@@ -74,6 +80,7 @@ impl Class {
             Self::RangeReads => "range_reads",
             Self::CatchUps => "catch_ups",
             Self::Logins => "logins",
+            Self::VitalWrites => "vital_writes",
         }
     }
 
@@ -82,7 +89,9 @@ impl Class {
     pub fn capacity(self, processors: usize, round_trip: Duration) -> u64 {
         let trips = round_trip.div_duration_f64(ROUND_TRIP) as u64;
         match self {
-            Self::Writes | Self::BulkWrites => WINDOW_BYTES * trips.clamp(1, ROUND_TRIPS_MAX),
+            Self::Writes | Self::BulkWrites | Self::VitalWrites => {
+                WINDOW_BYTES * trips.clamp(1, ROUND_TRIPS_MAX)
+            }
             // The other half is for everything else.
             Self::RangeReads | Self::Logins => processors.div_ceil(2) as u64,
             // These also wait for their clients.
@@ -91,8 +100,9 @@ impl Class {
     }
 }
 
-/// The capacity of [`Class::Writes`] after a write that took `time`. Keep-alives wait as long as
-/// writes do, so a slow server needs a smaller window. A slow disk still gets a quarter to batch.
+/// The capacity of [`Class::Writes`] or [`Class::VitalWrites`] after a write that took `time`.
+/// Keep-alives wait as long as writes do, so a slow server needs a smaller window. A slow disk
+/// still gets a quarter to batch.
 #[must_use]
 pub fn next_write_window(window: u64, time: Duration, round_trip: Duration) -> u64 {
     let full = Class::Writes.capacity(1, round_trip);
@@ -138,29 +148,20 @@ pub struct WriteCost {
     pub class: Class,
     /// How much of the capacity it uses.
     pub cost: Cost,
-    /// Whether it adds data. Other commands pass when memory is short, since they may be the way
-    /// out.
-    pub grows: bool,
+    /// What it adds to the memory in use.
+    pub growth: Growth,
 }
 
 impl WriteCost {
-    /// `None` for a vital command.
+    /// Estimates it from the state that this server has applied.
     #[must_use]
-    pub fn of(command: &Command, state: &State) -> Option<Self> {
-        // Answers to polls, agents' reports, which their keep-alives depend on, and what steers an
-        // overload.
-        if let Command::Shards(ShardCommand::Report { .. })
-        | Command::ReportStep { .. }
-        | Command::Overload(_)
-        | Command::Names(quorate_coord::NameCommand::Adopt { .. })
-        | Command::Operations(
-            OperationCommand::Offer { .. } | OperationCommand::EndStep { .. },
-        ) = command
-        {
-            return None;
-        }
-        let size = command.size_bytes() as u64;
+    pub fn of(command: &Command, state: &State) -> Self {
+        let mut size = command.size_bytes() as u64;
         let (class, units) = match state.command_effort(command, BULK_EFFORT) {
+            effort if is_vital(command) => {
+                size += ITEM_BYTES * effort as u64;
+                (Class::VitalWrites, size.max(WRITE_BYTES_MIN))
+            }
             BULK_EFFORT.. => (Class::BulkWrites, ROUND_TRIPS_MAX * WINDOW_BYTES),
             _ if size >= BULK_BYTES => (Class::BulkWrites, size),
             effort => (
@@ -168,11 +169,33 @@ impl WriteCost {
                 size.max(WRITE_BYTES_MIN * effort.max(1) as u64),
             ),
         };
-        let grows = growth::grows(command, state);
         let bytes = size + REQUEST_BYTES;
-        let cost = Cost { units, bytes };
-        Some(Self { class, cost, grows })
+        Self {
+            class,
+            cost: Cost { units, bytes },
+            growth: Growth::of(command, state),
+        }
     }
+}
+
+/// A session has one request under way at a time, so each of its kinds could hold up a report.
+fn is_vital(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Contend { .. }
+            | Command::Withdraw { .. }
+            | Command::Report { .. }
+            | Command::ReportFaulty { .. }
+            | Command::WithdrawReport { .. }
+            | Command::CloseSession { .. }
+            | Command::Shards(ShardCommand::Report { .. })
+            | Command::ReportStep { .. }
+            | Command::Operations(
+                OperationCommand::Offer { .. } | OperationCommand::EndStep { .. }
+            )
+            | Command::Names(NameCommand::Adopt { .. })
+            | Command::Overload(_)
+    )
 }
 
 /// How long a request may wait: at most half of its deadline, so that it can still finish.

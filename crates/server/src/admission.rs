@@ -22,14 +22,14 @@ use quorate_coord::State;
 use quorate_coord::kv::KvCaller;
 use quorate_replica::Refusal;
 use quorate_replica::admission::{
-    Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost, next_bulk_window,
+    Class, Cost, FairQueue, Flow, Growth, RateBucket, Strain, Ticket, WriteCost, next_bulk_window,
     next_write_window, wait_limit,
 };
 use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use self::backlog::BACKLOG;
-pub(crate) use self::intake::Intake;
+pub(crate) use self::intake::{Budget, Intake};
 use self::memory::{Memory, Pressure};
 use crate::clock;
 use crate::metrics::Metrics;
@@ -133,7 +133,9 @@ impl Drop for Seat {
         let round_trip = Duration::from_micros(self.share.round_trip_us.load(Ordering::Relaxed));
         let time = self.since.elapsed();
         queue.capacity = match self.class() {
-            Class::Writes => next_write_window(queue.capacity, time, round_trip),
+            Class::Writes | Class::VitalWrites => {
+                next_write_window(queue.capacity, time, round_trip)
+            }
             Class::BulkWrites => next_bulk_window(&queue, self.cost.bytes, time, round_trip),
             _ => queue.capacity,
         };
@@ -184,7 +186,7 @@ pub(crate) struct Admission {
     memory: Arc<Memory>,
     reserved_bytes: Arc<AtomicUsize>,
     request_bytes: AtomicUsize,
-    keep_alive_bytes: Arc<AtomicUsize>,
+    vital_bytes: AtomicUsize,
     renewal_bytes: Arc<AtomicUsize>,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
@@ -208,7 +210,7 @@ impl Admission {
             memory,
             reserved_bytes: Arc::default(),
             request_bytes: AtomicUsize::new(0),
-            keep_alive_bytes: Arc::default(),
+            vital_bytes: AtomicUsize::new(0),
             renewal_bytes: Arc::default(),
             buckets: Mutex::default(),
             metrics,
@@ -243,13 +245,19 @@ impl Admission {
     pub(crate) async fn admit_write(
         &self,
         user: &Principal,
-        WriteCost { class, cost, grows }: WriteCost,
+        WriteCost {
+            class,
+            cost,
+            growth,
+        }: WriteCost,
     ) -> Result<Seat, Refusal> {
-        let refused_from = match class {
-            Class::BulkWrites => Pressure::Short,
-            _ => Pressure::Critical,
+        let lacks_room = match (growth, class) {
+            (Growth::None, _) => false,
+            (Growth::Sessions, _) => self.memory.is_full(),
+            (Growth::Data, Class::BulkWrites) => self.memory.write_pressure() >= Pressure::Short,
+            (Growth::Data, _) => self.memory.write_pressure() >= Pressure::Critical,
         };
-        if grows && self.memory.write_pressure() >= refused_from {
+        if lacks_room {
             return Err(self.refuse(class));
         }
         let seat = self.admit(class, user, cost).await?;
@@ -573,18 +581,27 @@ mod tests {
     #[tokio::test]
     async fn short_memory_refuses_bulk_first_and_never_what_frees_it() {
         let (admission, user) = start();
-        let passes = |class, grows| {
+        let passes = |class, growth| {
             let cost = Cost::READ;
-            let admitted = admission.admit_write(&user, WriteCost { class, cost, grows });
+            let admitted = admission.admit_write(
+                &user,
+                WriteCost {
+                    class,
+                    cost,
+                    growth,
+                },
+            );
             admitted.now_or_never().unwrap().is_ok()
         };
         for (used_mib, bulk, small) in [(500, true, true), (750, false, true), (900, false, false)]
         {
             admission.memory.note(used_mib << 20);
-            assert_eq!(passes(Class::BulkWrites, true), bulk);
+            assert_eq!(passes(Class::BulkWrites, Growth::Data), bulk);
             assert_eq!(admission.check_answer(BULK_ANSWER_BYTES).is_ok(), bulk);
-            assert_eq!(passes(Class::Writes, true), small);
-            assert!(passes(Class::BulkWrites, false) && admission.check_answer(1_000).is_ok());
+            assert_eq!(passes(Class::Writes, Growth::Data), small);
+            assert!(
+                passes(Class::BulkWrites, Growth::None) && admission.check_answer(1_000).is_ok()
+            );
         }
         admission.memory.note(0);
         for (peer_mib, bulk, small) in [(700, true, true), (900, false, true), (950, false, false)]
@@ -592,9 +609,36 @@ mod tests {
             let peer = Memory::with_limit(Some(1 << 30));
             peer.note(peer_mib << 20);
             admission.memory.note_report(peer.report());
-            assert_eq!(passes(Class::BulkWrites, true), bulk);
-            assert_eq!(passes(Class::Writes, true), small);
+            assert_eq!(passes(Class::BulkWrites, Growth::Data), bulk);
+            assert_eq!(passes(Class::Writes, Growth::Data), small);
             assert!(admission.check_answer(BULK_ANSWER_BYTES).is_ok());
+        }
+        // A peer is full. That alone must not leave the groups without leaders.
+        for (used_mib, passed) in [(700, true), (850, false)] {
+            admission.memory.note(used_mib << 20);
+            assert_eq!(passes(Class::VitalWrites, Growth::Sessions), passed);
+        }
+    }
+
+    #[test]
+    fn new_contenders_are_refused_last_and_reports_never() {
+        let (admission, user) = start();
+        for (used_mib, growth, passed) in [
+            (910, Growth::Sessions, true),
+            (930, Growth::Sessions, false),
+            (1_000, Growth::None, true),
+        ] {
+            admission.memory.note(used_mib << 20);
+            let (class, cost) = (Class::VitalWrites, Cost::READ);
+            let admitted = admission.admit_write(
+                &user,
+                WriteCost {
+                    class,
+                    cost,
+                    growth,
+                },
+            );
+            assert_eq!(admitted.now_or_never().unwrap().is_ok(), passed);
         }
     }
 }

@@ -14,6 +14,7 @@ mod request_size;
 mod send_away;
 mod slots;
 mod socket;
+mod upload;
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -135,7 +136,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 }
             })
         };
-        if matches!(kind, Kind::Vital | Kind::KeepAlive) {
+        if kind.is_vital() {
             self.slot.protect();
         }
         // Probes, polls and the console would drown the calls that people look for.

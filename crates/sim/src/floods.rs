@@ -12,7 +12,8 @@ use quorate_coord::kv::{KvOp, Put};
 use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, RequestKey, State};
 use quorate_replica::admission::{Class, FairQueue, Flow, Strain, Ticket, WriteCost, wait_limit};
 use quorate_types::{
-    ClusterMode, ClusterTime, ContractVersion, Principal, ReplicaId, Term, Time, TraceId, WallTime,
+    ClusterMode, ClusterTime, ContractVersion, GroupName, Principal, ReplicaId, Revision,
+    SessionId, SessionKey, Term, Time, TraceId, WallTime,
 };
 
 use crate::checkers::{Verdict, Violation};
@@ -89,6 +90,26 @@ fn broken(checker: &'static str, what: String) -> Verdict {
     })
 }
 
+fn put(bytes: usize) -> Command {
+    let op = KvOp::Put(Put {
+        key: "k".into(),
+        value: vec![0; bytes].into(),
+        ..Put::default()
+    });
+    Command::Kv { caller: None, op }
+}
+
+/// A vital command, which nodes can send in a flood too.
+fn withdrawal(groups: usize) -> Command {
+    let group = GroupName::new("orders/shard-0001").expect("a valid name");
+    let session = SessionKey {
+        id: SessionId(1),
+        created: Revision(1),
+    };
+    let groups = vec![group; groups];
+    Command::Withdraw { session, groups }
+}
+
 /// Runs one seed.
 #[must_use]
 pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
@@ -127,20 +148,22 @@ impl World {
     fn play(&mut self) -> Verdict {
         let level = FEATURE_LEVEL_MAX;
         self.apply(Command::RaiseFeatureLevel { level });
-        self.add_callers(1, 10, 0);
+        self.add_callers(1, &put(10), 0);
         for _ in 0..self.random.u8(1..=3) {
-            let (count, bytes) = match self.random.u8(..3) {
-                0 => (self.random.usize(2_000..10_000), self.random.u64(1..1_000)),
-                1 => (
-                    self.random.usize(500..4_000),
-                    self.random.u64(1_000..40_000),
+            let random = &mut self.random;
+            let (count, command) = match random.u8(..4) {
+                0 => (random.usize(2_000..10_000), put(random.usize(1..1_000))),
+                1 => (random.usize(500..4_000), put(random.usize(1_000..40_000))),
+                2 => (
+                    random.usize(100..2_000),
+                    put(random.usize(40_000..1_500_000)),
                 ),
                 _ => (
-                    self.random.usize(100..2_000),
-                    self.random.u64(40_000..1_500_000),
+                    random.usize(500..4_000),
+                    withdrawal(random.usize(1..10_000)),
                 ),
             };
-            self.add_callers(count, bytes, FLOOD_FROM_US);
+            self.add_callers(count, &command, FLOOD_FROM_US);
         }
         self.at(0, Event::Look);
         while let Some(((at_us, _), event)) = self.queue.pop_first() {
@@ -158,13 +181,11 @@ impl World {
     }
 
     /// Callers on one connection to each server. All are the same user.
-    fn add_callers(&mut self, count: usize, bytes: u64, from_us: u64) {
-        let op = KvOp::Put(Put {
-            key: "k".into(),
-            value: vec![0; bytes as usize].into(),
-            ..Put::default()
-        });
-        let cost = WriteCost::of(&Command::Kv { caller: None, op }, &self.state);
+    fn add_callers(&mut self, count: usize, command: &Command, from_us: u64) {
+        let (cost, bytes) = (
+            WriteCost::of(command, &self.state),
+            command.size_bytes() as u64,
+        );
         let flow = Flow {
             user: Principal::new("sim").expect("a valid name"),
             address: Some(([127, 0, 0, 1], self.callers.len() as u16).into()),
@@ -176,7 +197,7 @@ impl World {
                 server: at % servers,
                 flow: flow.clone(),
                 bytes,
-                cost: cost.expect("a put is not vital"),
+                cost,
                 asked_us: 0,
             });
         }

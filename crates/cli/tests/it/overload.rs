@@ -57,6 +57,13 @@ async fn a_limited_user_gets_its_rate_and_the_sdk_waits_for_it() {
         kv.put("a", "b").await.unwrap();
     }
     assert!(began.elapsed() >= Duration::from_secs(2), "five are free");
+    let began = Instant::now();
+    for _ in 0..10 {
+        let opened = client.open_session(SessionOptions::default()).await;
+        let (session, _events) = opened.unwrap();
+        session.close().await.unwrap();
+    }
+    assert!(began.elapsed() >= Duration::from_millis(800));
     let said = cluster.run(&["overload", "unlimit", "anonymous"]).ok();
     assert_eq!(said, "the mode is normal\n");
     let again = cluster.run(&["overload", "unlimit", "anonymous"]);

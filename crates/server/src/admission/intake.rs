@@ -13,52 +13,55 @@ use super::{Admission, Counted};
 
 /// A connection may hold this much even if the budget has shrunk below what others hold.
 const ASSURED_BYTES: usize = 32 << 10;
-/// What an open stream of keep-alives takes.
-const KEEP_ALIVE_BYTES: usize = 4 << 10;
 /// What a keep-alive takes until it is answered.
 const RENEWAL_BYTES: usize = 1 << 10;
 
 impl Admission {
-    /// Counts a stream of keep-alives by the same rule. Its budget is separate, so only a leak of
-    /// such streams can use it up.
-    pub(crate) fn open_keep_alive(
-        &self,
-        connection_bytes: &Arc<AtomicUsize>,
-    ) -> Result<[Counted; 2], Refusal> {
-        let accounts = [connection_bytes, &self.keep_alive_bytes];
-        let counted = accounts.map(|it| Counted::add(it, KEEP_ALIVE_BYTES));
-        let [own, total] = accounts.map(|it| it.load(Relaxed));
-        match own <= ASSURED_BYTES || own + total <= self.memory.keep_alive_budget() {
-            true => Ok(counted),
-            false => Err(self.refuse(Class::Writes)),
-        }
-    }
-
     /// Reserves memory for one keep-alive from the budget that all streams share. `None` if full.
     pub(crate) fn try_renewal(&self) -> Option<Counted> {
         let counted = Counted::add(&self.renewal_bytes, RENEWAL_BYTES);
-        (self.renewal_bytes.load(Relaxed) <= self.memory.keep_alive_budget() / 4).then_some(counted)
+        (self.renewal_bytes.load(Relaxed) <= self.memory.vital_budget() / 4).then_some(counted)
     }
 
     /// The memory for the requests that wait on streams.
     pub(crate) fn read_ahead_budget(&self) -> usize {
-        self.memory.keep_alive_budget() / 2
+        self.memory.vital_budget() / 2
     }
+}
+
+/// Vital calls have their own memory, so that no flood of others takes it.
+#[derive(Clone, Copy)]
+pub(crate) enum Budget {
+    Vital,
+    Other,
 }
 
 /// What one request holds, until this is dropped.
 pub(crate) struct Intake {
     admission: Arc<Admission>,
+    budget: Budget,
     connection_bytes: Arc<AtomicUsize>,
     bytes: usize,
 }
 
 impl Intake {
-    pub(crate) fn new(admission: &Arc<Admission>, connection_bytes: &Arc<AtomicUsize>) -> Self {
+    pub(crate) fn new(
+        admission: &Arc<Admission>,
+        budget: Budget,
+        connection_bytes: &Arc<AtomicUsize>,
+    ) -> Self {
         Self {
             admission: Arc::clone(admission),
+            budget,
             connection_bytes: Arc::clone(connection_bytes),
             bytes: 0,
+        }
+    }
+
+    fn total_bytes(&self) -> &AtomicUsize {
+        match self.budget {
+            Budget::Vital => &self.admission.vital_bytes,
+            Budget::Other => &self.admission.request_bytes,
         }
     }
 
@@ -67,14 +70,19 @@ impl Intake {
         let more = bytes.saturating_sub(self.bytes);
         self.bytes += more;
         let own = self.connection_bytes.fetch_add(more, Relaxed) + more;
-        let total = self.admission.request_bytes.fetch_add(more, Relaxed) + more;
-        match more == 0
-            || own <= ASSURED_BYTES
-            || own + total <= self.admission.memory.request_budget()
-        {
+        let total = self.total_bytes().fetch_add(more, Relaxed) + more;
+        if more == 0 || own <= ASSURED_BYTES {
+            return Ok(());
+        }
+        let memory = &self.admission.memory;
+        let (bytes_max, class) = match self.budget {
+            Budget::Vital => (memory.vital_budget(), Class::VitalWrites),
+            Budget::Other if bytes > ASSURED_BYTES => (memory.request_budget(), Class::BulkWrites),
+            Budget::Other => (memory.request_budget(), Class::Writes),
+        };
+        match own + total <= bytes_max {
             true => Ok(()),
-            false if bytes > ASSURED_BYTES => Err(self.admission.refuse(Class::BulkWrites)),
-            false => Err(self.admission.refuse(Class::Writes)),
+            false => Err(self.admission.refuse(class)),
         }
     }
 }
@@ -82,7 +90,7 @@ impl Intake {
 impl Drop for Intake {
     fn drop(&mut self) {
         self.connection_bytes.fetch_sub(self.bytes, Relaxed);
-        self.admission.request_bytes.fetch_sub(self.bytes, Relaxed);
+        self.total_bytes().fetch_sub(self.bytes, Relaxed);
     }
 }
 
@@ -90,16 +98,21 @@ impl Drop for Intake {
 mod tests {
     use super::*;
 
+    /// Begins requests of one size on a new connection, until one is refused.
+    fn fill(admission: &Arc<Admission>, budget: Budget, bytes: usize) -> Vec<Intake> {
+        let connection = Arc::default();
+        Vec::from_iter(std::iter::from_fn(|| {
+            let mut intake = Intake::new(admission, budget, &connection);
+            intake.grow_to(bytes).ok().map(|()| intake)
+        }))
+    }
+
     #[test]
-    fn leaked_keep_alive_streams_are_bounded_and_leave_room_for_others() {
-        let admission = super::super::tests::start().0;
+    fn vital_calls_are_bounded_among_themselves_whatever_others_take() {
+        let admission = Arc::new(super::super::tests::start().0);
+        let _flood = fill(&admission, Budget::Other, 1 << 20);
         admission.memory.note(900 << 20);
-        let fill = || {
-            let connection = Arc::default();
-            Vec::from_iter(std::iter::from_fn(|| {
-                admission.open_keep_alive(&connection).ok()
-            }))
-        };
+        let fill = || fill(&admission, Budget::Vital, 4 << 10);
         let leaks = [(); 20].map(|()| fill());
         assert_eq!((leaks[0].len(), leaks[19].len()), (32_768, 8));
         drop(leaks);
@@ -109,13 +122,7 @@ mod tests {
     #[test]
     fn floods_leave_room_for_a_smaller_caller_and_give_all_back() {
         let admission = Arc::new(super::super::tests::start().0);
-        let fill = |bytes| {
-            let connection = Arc::default();
-            Vec::from_iter(std::iter::from_fn(|| {
-                let mut intake = Intake::new(&admission, &connection);
-                intake.grow_to(bytes).ok().map(|()| intake)
-            }))
-        };
+        let fill = |bytes| fill(&admission, Budget::Other, bytes);
         let floods = Vec::from_iter((0..600).map(|_| fill(1 << 20)));
         assert_eq!((floods[0].len(), floods[1].len()), (128, 64));
         assert_eq!(floods.iter().flatten().count(), 255);

@@ -129,6 +129,13 @@ impl Memory {
             })
     }
 
+    /// Whether this server, or another with much the same state, is about to be killed.
+    pub(super) fn is_full(&self) -> bool {
+        Fullness::at_percent(self.percent(self.in_use())) == Fullness::Full
+            || self.pressure() >= Pressure::Critical
+                && self.peers.highest(Instant::now()) == Fullness::Full
+    }
+
     /// The byte that tells a peer how full memory is.
     pub(crate) fn report(&self) -> u8 {
         let now = Instant::now();
@@ -142,8 +149,8 @@ impl Memory {
         self.lag.note_report(byte, Instant::now());
     }
 
-    /// The memory for open streams of keep-alives. It does not shrink, since leases depend on them.
-    pub(super) fn keep_alive_budget(&self) -> usize {
+    /// The memory for vital calls. It does not shrink, since leases depend on them.
+    pub(super) fn vital_budget(&self) -> usize {
         self.limit().unwrap_or_else(|| *HOST_BYTES) as usize / 4
     }
 
@@ -158,7 +165,7 @@ impl Memory {
         usize::try_from(room).unwrap_or(usize::MAX)
     }
 
-    /// The memory for all requests under way.
+    /// The memory for all other requests under way.
     pub(super) fn request_budget(&self) -> usize {
         let limit = self.limit().unwrap_or_else(|| *HOST_BYTES) as usize;
         (self.room_before(Pressure::Critical) / 2).clamp(limit / 32, limit / 4)

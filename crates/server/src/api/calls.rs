@@ -47,7 +47,7 @@ fn releases(command: &Command, state: &State) -> bool {
 }
 
 impl Calls {
-    /// Submits a vital call, or refuses it as overload if too many wait.
+    /// Submits a call that needs no admission, or refuses it as overload if too many wait.
     pub(crate) fn submit(&self, request: Request, responder: Responder) {
         if let Err(refused) = self.inbox.push_call(Call { request, responder }) {
             self.metrics.refused_overloaded.increment(1);
@@ -61,7 +61,7 @@ impl Calls {
         let mut traced = self.traces.of_request();
         let seat = match &request {
             Request::Propose(proposal) => match self.admit(proposal).await {
-                Ok(seat) => seat,
+                Ok(seat) => Some(seat),
                 Err(refusal) => return Response::Refused(refusal),
             },
             _ => None,
@@ -71,10 +71,8 @@ impl Calls {
         }
         let (sender, receiver) = oneshot::channel();
         // The seat goes with the answer: a command stays in the log although its caller has left.
-        let is_bulk = seat
-            .as_ref()
-            .is_some_and(|it| it.class() == Class::BulkWrites);
-        let later = is_bulk.then(|| (self.clone(), Handle::current()));
+        let may_be_slow = seat.as_ref().is_some_and(|it| it.class() != Class::Writes);
+        let later = may_be_slow.then(|| (self.clone(), Handle::current()));
         let responder = move |response, mut seat: Option<Seat>| {
             if let (Response::Unknown, Some((calls, runtime))) = (&response, later) {
                 runtime.spawn(calls.hold_until_applied(seat.take()));
@@ -106,12 +104,9 @@ impl Calls {
         }
     }
 
-    /// A vital command needs no seat.
-    async fn admit(&self, proposal: &Proposal) -> Result<Option<Seat>, Refusal> {
+    async fn admit(&self, proposal: &Proposal) -> Result<Seat, Refusal> {
         let version = self.publisher.version();
-        let Some(cost) = WriteCost::of(&proposal.command, &version.state) else {
-            return Ok(None);
-        };
+        let cost = WriteCost::of(&proposal.command, &version.state);
         let user = match &proposal.command {
             Command::Kv { caller, .. }
             | Command::GrantLease { caller, .. }
@@ -119,13 +114,12 @@ impl Calls {
             _ => None,
         };
         let user = sharer(user, &proposal.principal);
-        if !releases(&proposal.command, &version.state) {
+        if cost.class != Class::VitalWrites && !releases(&proposal.command, &version.state) {
             self.admission.check_rate(&version.state, user.as_str())?;
         }
         // A waiting call must not keep an old version in memory.
         drop(version);
-        let seat = self.admission.admit_write(&user, cost);
-        seat.await.map(Some)
+        self.admission.admit_write(&user, cost).await
     }
 
     /// The replica's status.

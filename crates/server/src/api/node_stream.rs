@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use quorate_coord::{CONTRACT_VERSIONS, Command, DirectiveCursor, Place, Reply, RequestKey};
 use quorate_replica::{Request, Response};
 use quorate_types::{Action, ContractVersion, Principal, RequestId, Revision, SessionKey};
@@ -18,6 +19,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::{ApiState, REACH_TIMEOUT, convert, refusal};
 use crate::access::StandingRight;
+use crate::admission::ORIGIN;
 use crate::publish::Batch;
 
 /// Messages queued for a slow node. Beyond that, its stream falls behind in the ring, which is
@@ -45,14 +47,15 @@ pub(super) fn start(
     up: ApiStream<NodeUp>,
 ) -> ApiStream<SessionDown> {
     let (down, receiver) = mpsc::channel(QUEUE_ITEMS);
-    tokio::spawn(async move {
+    let origin = ORIGIN.try_get().unwrap_or_default();
+    tokio::spawn(ORIGIN.scope(origin, async move {
         api.metrics.node_streams.increment(1.0);
         tokio::select! {
             End = run(&api, caller, up, &down) => {}
             () = down.closed() => {}
         }
         api.metrics.node_streams.decrement(1.0);
-    });
+    }));
     Box::pin(ReceiverStream::new(receiver))
 }
 
@@ -616,15 +619,20 @@ impl<'a> NodeStream<'a> {
             self.contract,
             command,
         );
-        let answers = self.answers.clone();
-        let responder = move |response| {
+        let (calls, answers) = (self.api.calls.clone(), self.answers.clone());
+        let mut calling = Box::pin(ORIGIN.scope(ORIGIN.get(), async move {
+            let response = calls.call(request).await;
             drop(answers.send(Answer::Request {
                 seq,
                 closes,
                 response,
             }));
-        };
-        self.api.calls.submit(request, Box::new(responder));
+        }));
+        // It begins here, in the stream's order. It ends in a task of its own, because a node that
+        // stops reading must not keep a seat.
+        if (&mut calling).now_or_never().is_none() {
+            tokio::spawn(calling);
+        }
     }
 
     async fn on_answer(&mut self, answer: Answer) -> Result<(), End> {

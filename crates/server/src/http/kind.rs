@@ -20,9 +20,9 @@ const READS: [&str; 6] = ["List", "Get", "Page", "Read", "Explain", "Describe"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Never delayed or refused.
+    /// Competes with other vital calls only.
     Vital,
-    /// Vital, but a stream that a client can leak.
+    /// Vital, and a stream that etcd's clients resume.
     KeepAlive,
     /// Changes nothing, so a refusal may replace its answer.
     Read,
@@ -35,6 +35,10 @@ pub(super) enum Kind {
 }
 
 impl Kind {
+    pub(super) fn is_vital(self) -> bool {
+        matches!(self, Self::Vital | Self::KeepAlive)
+    }
+
     pub(super) fn of(path: &str) -> Self {
         match path.rsplit_once('/').unwrap_or_default() {
             ("/etcdserverpb.Lease", "LeaseKeepAlive")

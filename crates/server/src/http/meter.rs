@@ -3,10 +3,9 @@
 //! request has arrived.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, Response};
@@ -14,30 +13,25 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use quorate_replica::Refusal;
-use quorate_wire::api::MESSAGE_BYTES_MAX;
-use tokio::time::Sleep;
 
-use super::kind::Kind;
+use super::kind::{Kind, streams_requests};
 use super::pacer::{Lane, Paced, Pacer, Running};
-use super::request_size::RequestSize;
+pub(crate) use super::upload::SharedIntake;
+use super::upload::{CALL_BYTES, Upload};
 use crate::admission::backlog::{BACKLOG, Backlog, Queued};
-use crate::admission::{Admission, COUNTED_BYTES, Counted, Intake};
+use crate::admission::{Admission, Budget, COUNTED_BYTES, Counted, Intake};
 use crate::{access, etcd};
 
-/// What a call takes beside its request.
-const CALL_BYTES: usize = 8 << 10;
-/// A request is in memory as it arrived, and decoded.
-const COPIES: usize = 2;
+/// What a vital call takes beside its request.
+const VITAL_CALL_BYTES: usize = 4 << 10;
 /// What a transaction's comparison or operation takes until it is answered.
 const ENTRY_BYTES: usize = 600;
-/// A client that stops in the middle of a large request must not keep its memory.
-const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// The streams of a connection with this many open calls are the first to be ended.
 const MANY_CALLS: usize = 128;
 /// So are streams that hold a copy of a large value.
 const LARGE_PIECE_BYTES: usize = 128 << 10;
 
-type Polled = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
+pub(super) type Polled = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
 
 /// One connection's calls. Each open call holds a reference.
 pub(crate) struct Meter {
@@ -46,8 +40,9 @@ pub(crate) struct Meter {
     /// For the tasks that streams spawn. They never end, so they would starve new calls in `lane`.
     background_lane: Arc<Lane>,
     request_bytes: Arc<AtomicUsize>,
+    /// Of calls that stay open for long.
     waiter_bytes: Arc<AtomicUsize>,
-    keep_alive_bytes: Arc<AtomicUsize>,
+    vital_bytes: Arc<AtomicUsize>,
     backlog: Arc<Backlog>,
 }
 
@@ -59,7 +54,7 @@ impl Meter {
             background_lane: pacer.lane(),
             request_bytes: Arc::default(),
             waiter_bytes: Arc::default(),
-            keep_alive_bytes: Arc::default(),
+            vital_bytes: Arc::default(),
             backlog: Arc::default(),
         })
     }
@@ -75,9 +70,6 @@ impl Meter {
         mut request: Request<Incoming>,
         handler: impl FnOnce(Request<Body>) -> F,
     ) -> Response<Body> {
-        if kind == Kind::Vital {
-            return handler(request.map(Body::new)).await;
-        }
         let is_grpc = access::is_grpc(request.headers());
         let refuse = |refusal| match kind {
             Kind::Stream | Kind::KeepAlive => {
@@ -85,55 +77,69 @@ impl Meter {
             }
             _ => etcd::refusal_response(etcd::of_refusal(refusal), is_grpc),
         };
-        if kind == Kind::KeepAlive {
-            let counted = match self.admission.open_keep_alive(&self.keep_alive_bytes) {
-                Ok(counted) => Arc::new(counted),
-                Err(refusal) => return refuse(refusal),
-            };
-            // A WebSocket stays open after the upgrade response ends, so it holds the count too.
-            request.extensions_mut().insert(Arc::clone(&counted));
-            // The body owns this closure, and so the count, until the stream ends.
-            let hold = move |error: axum::Error| {
-                let _counted = &counted;
-                error
-            };
-            let response = handler(request.map(Body::new)).await;
-            return response.map(|body| Body::new(body.map_err(hold)));
-        }
         let intake = match self.begin(kind) {
-            Ok(intake) => Arc::new(Mutex::new(Ok(intake))),
+            Ok(intake) => SharedIntake::new(intake),
             Err(refusal) => return refuse(refusal),
         };
-        let request = if kind == Kind::Stream {
-            // For a watch's requests and a WebSocket's answers, which do not pass here.
-            request.extensions_mut().insert(Arc::clone(&self));
-            request.map(Body::new)
-        } else {
-            request.map(|body| Body::new(Upload::new(body, Arc::clone(&intake), is_grpc)))
+        let is_stream = streams_requests(request.uri().path());
+        // The call's own intake ends when its answer begins, which is at once for a watch.
+        let counted = match kind {
+            Kind::Stream if is_stream => {
+                let account = &self.waiter_bytes;
+                SharedIntake::new(Intake::new(&self.admission, Budget::Other, account))
+            }
+            _ => intake.clone(),
         };
+        // For a watch's requests and for WebSockets, which outlive this call.
+        match kind {
+            Kind::Stream => drop(request.extensions_mut().insert(Arc::clone(&self))),
+            Kind::KeepAlive => drop(request.extensions_mut().insert(intake.clone())),
+            _ => {}
+        }
+        let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
+        let request = request.map(|body| match is_stream && !is_grpc {
+            // It has no prefixes that announce a size.
+            true => Body::new(body),
+            false => Body::new(Upload::new(
+                body,
+                counted.clone(),
+                is_grpc,
+                is_stream,
+                turns,
+            )),
+        });
+        if kind.is_vital() {
+            let response = handler(request).await;
+            return match intake.check() {
+                Ok(()) => response.map(|body| hold(body, counted)),
+                Err(refusal) => refuse(refusal),
+            };
+        }
         let paced = Paced::new(Arc::clone(&self.lane));
-        let handled = INTAKE.scope(Arc::clone(&intake), handler(request));
+        let handled = INTAKE.scope(intake.clone(), handler(request));
         let handled = BACKLOG.scope(Arc::clone(&self.backlog), handled);
         let (mut head, body) = paced.run(handled).await.into_parts();
         // They may hold a seat, which must not wait for the client.
         head.extensions.clear();
-        let checked = lock(&intake).as_ref().map(drop).map_err(Refusal::clone);
-        match checked.and_then(|()| self.check_answer(kind, body.size_hint().lower() as usize)) {
-            Ok(()) => Response::from_parts(head, self.download(body, kind, is_grpc)),
-            Err(refusal) => refuse(refusal),
+        let bytes = body.size_hint().lower() as usize;
+        if let Err(refusal) = intake.check().and_then(|()| self.check_answer(kind, bytes)) {
+            return refuse(refusal);
         }
+        let body = if is_stream { hold(body, counted) } else { body };
+        Response::from_parts(head, self.download(body, kind, is_grpc))
     }
 
     fn begin(self: &Arc<Self>, kind: Kind) -> Result<Intake, Refusal> {
         if kind == Kind::Stream {
             self.admission.check_stream(self.has_many_calls())?;
         }
-        let account = match kind {
-            Kind::Waiter => &self.waiter_bytes,
-            _ => &self.request_bytes,
+        let (budget, account, bytes) = match kind {
+            Kind::Vital | Kind::KeepAlive => (Budget::Vital, &self.vital_bytes, VITAL_CALL_BYTES),
+            Kind::Waiter => (Budget::Other, &self.waiter_bytes, CALL_BYTES),
+            _ => (Budget::Other, &self.request_bytes, CALL_BYTES),
         };
-        let mut intake = Intake::new(&self.admission, account);
-        intake.grow_to(CALL_BYTES).map(|()| intake)
+        let mut intake = Intake::new(&self.admission, budget, account);
+        intake.grow_to(bytes).map(|()| intake)
     }
 
     fn check_answer(self: &Arc<Self>, kind: Kind, bytes: usize) -> Result<(), Refusal> {
@@ -151,10 +157,7 @@ impl Meter {
 
     /// Counts the entries of the current call's request, which grow a hundredfold in decoding.
     pub(crate) fn count_entries(entries: usize) -> Result<(), Refusal> {
-        let grow = |intake: &SharedIntake| match &mut *lock(intake) {
-            Ok(intake) => intake.grow_to(entries * ENTRY_BYTES),
-            Err(refusal) => Err(*refusal),
-        };
+        let grow = |intake: &SharedIntake| intake.grow_to(entries * ENTRY_BYTES);
         INTAKE.try_with(grow).unwrap_or(Ok(()))
     }
 
@@ -180,77 +183,16 @@ impl Meter {
     }
 }
 
-/// A request's memory, or why its body was cut short.
-type SharedIntake = Arc<Mutex<Result<Intake, Refusal>>>;
-
 tokio::task_local! {
     static INTAKE: SharedIntake;
 }
 
-fn lock(intake: &SharedIntake) -> MutexGuard<'_, Result<Intake, Refusal>> {
-    intake.lock().expect("no holder of this lock panics")
-}
-
-/// A request's body. It counts with its announced size, because many requests that arrive
-/// interleaved would otherwise all be refused halfway.
-struct Upload {
-    body: Incoming,
-    intake: SharedIntake,
-    size: RequestSize,
-    deadline: Option<Pin<Box<Sleep>>>,
-}
-
-impl Upload {
-    fn new(body: Incoming, intake: SharedIntake, is_grpc: bool) -> Self {
-        Self {
-            body,
-            intake,
-            size: RequestSize::new(is_grpc),
-            deadline: None,
-        }
-    }
-
-    fn count(&mut self, data: &[u8]) -> Result<(), axum::Error> {
-        let announced = self.size.note(data, self.body.size_hint().lower() as usize);
-        if announced < COUNTED_BYTES / COPIES {
-            return Ok(());
-        }
-        if !self.body.is_end_stream() && self.deadline.is_none() {
-            self.deadline = Some(Box::pin(tokio::time::sleep(UPLOAD_TIMEOUT)));
-        }
-        // The handler refuses a larger request, with a better error.
-        let bytes = CALL_BYTES + COPIES * announced.min(MESSAGE_BYTES_MAX);
-        let mut intake = lock(&self.intake);
-        if let Ok(Err(refusal)) = intake.as_mut().map(|it| it.grow_to(bytes)) {
-            *intake = Err(refusal);
-        }
-        (intake.as_ref().map(drop)).map_err(|it| axum::Error::new(it.to_string()))
-    }
-}
-
-impl HttpBody for Upload {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
-        let polled = Pin::new(&mut self.body).poll_frame(cx);
-        match (&polled, &mut self.deadline) {
-            (Poll::Ready(Some(Ok(frame))), _) => {
-                self.count(frame.data_ref().map_or(&[], |it| it))?;
-            }
-            (Poll::Pending, Some(deadline)) => {
-                ready!(deadline.as_mut().poll(cx));
-                let why = format!("the request did not arrive within {UPLOAD_TIMEOUT:?}");
-                return Poll::Ready(Some(Err(axum::Error::new(why))));
-            }
-            _ => {}
-        }
-        polled.map_err(axum::Error::new)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
+/// Keeps a stream's requests counted for as long as it answers.
+fn hold(body: Body, intake: SharedIntake) -> Body {
+    Body::new(body.map_err(move |error| {
+        let _intake = &intake;
+        error
+    }))
 }
 
 /// A response's body.

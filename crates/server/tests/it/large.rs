@@ -200,3 +200,24 @@ async fn a_transaction_whose_answer_exceeds_the_memory_is_refused_and_writes_not
         .unwrap();
     assert_eq!(range(&channel, "written", "", false, 0).await.len(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_requests_of_sessions_take_turns_and_are_all_answered() {
+    let cluster = Cluster::start(1).await;
+    cluster.leader().await;
+    let (client, groups) = (cluster.client(0).await, names("missing", 3_000));
+    let mut nodes = Vec::new();
+    for number in 0..6 {
+        nodes.push(Node::open(&client, &format!("n{number}"), 600_000).await);
+    }
+    let waits = r#"quorate_admission_wait_seconds_count{class="vital_writes"}"#;
+    let flood = async {
+        while metric(&cluster.server(0).metrics_text(), waits) == 0.0 {
+            let requests = nodes.iter_mut().map(|node| node.contend(&groups));
+            for done in futures_util::future::join_all(requests).await {
+                assert_eq!(done.unwrap().refused.len(), groups.len());
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, flood).await.unwrap();
+}

@@ -103,6 +103,18 @@ async fn a_connection_beyond_a_limit_is_closed_and_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn vital_calls_are_refused_once_their_announced_sizes_do_not_fit() {
+    let cluster = Cluster::start(1).await;
+    // Each announces 4 MiB, and sends none of it.
+    let begin = |stream| {
+        let head = call(stream, "/quorate.v1.Quorate/ReportReplicas", &[]);
+        [head, frame(DATA, 0, stream, &[0, 0, 64, 0, 0])].concat()
+    };
+    let calls = (1..=20_001).step_by(2).flat_map(begin);
+    assert!(is_answered(&cluster, calls.collect(), 20_001).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_call_ends_at_its_deadline_although_its_client_does_not_cancel_it() {
     let cluster = Cluster::start(1).await;
     let waiting = call(1, "/v3lockpb.Lock/Lock", &[("grpc-timeout", "50m")]);

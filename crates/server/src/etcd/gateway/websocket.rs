@@ -19,8 +19,8 @@ use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use super::body::BYTES_MAX;
-use crate::admission::{Counted, ORIGIN};
-use crate::http::meter::Meter;
+use crate::admission::ORIGIN;
+use crate::http::meter::{Meter, SharedIntake};
 
 /// The subprotocol before the token, which is confirmed to the caller.
 const PROTOCOL: &str = "Bearer";
@@ -46,12 +46,12 @@ where
     let token = token(&parts.headers);
     let principal = parts.extensions.remove::<Principal>();
     let meter = parts.extensions.remove::<Arc<Meter>>();
-    let counted = parts.extensions.remove::<Arc<[Counted; 2]>>();
+    let intake = parts.extensions.remove::<SharedIntake>();
     let origin = ORIGIN.try_get().unwrap_or_default();
     let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(BYTES_MAX);
     let upgrade = upgrade.read_buffer_size(READ_BYTES);
     upgrade.on_upgrade(async move |socket| {
-        let _counted = counted;
+        let _intake = intake;
         let (mut told, said) = socket.split();
         let (said, left) = values(said);
         let mut request = Request::new(Body::from_stream(said));

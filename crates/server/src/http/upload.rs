@@ -1,0 +1,165 @@
+//! Counts the memory of a request's body while it arrives.
+
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::body::{Body as HttpBody, Frame, Incoming};
+use quorate_replica::Refusal;
+use quorate_wire::api::MESSAGE_BYTES_MAX;
+use tokio::time::Sleep;
+
+use super::meter::Polled;
+use super::pacer::Paced;
+use super::request_size::RequestSize;
+use crate::admission::Intake;
+use crate::etcd;
+
+/// What a call takes beside its request.
+pub(super) const CALL_BYTES: usize = 8 << 10;
+/// A smaller request fits into that.
+const SMALL_BYTES: usize = 2 << 10;
+/// A client that stops in the middle of a large request must not keep its memory.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
+/// A vital message of this size is decoded in turns with other work, at about this speed.
+const PACED_BYTES: usize = 16 << 10;
+const DECODING_NS_PER_BYTE: u64 = 10;
+
+/// A request's memory, or why it was refused.
+#[derive(Clone)]
+pub(crate) struct SharedIntake(Arc<Mutex<Result<Intake, Refusal>>>);
+
+impl SharedIntake {
+    pub(super) fn new(intake: Intake) -> Self {
+        Self(Arc::new(Mutex::new(Ok(intake))))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Result<Intake, Refusal>> {
+        self.0.lock().expect("no holder of this lock panics")
+    }
+
+    /// A refusal frees all that it holds, and is final.
+    pub(super) fn grow_to(&self, bytes: usize) -> Result<(), Refusal> {
+        let mut intake = self.lock();
+        let grown = intake.as_mut().map_err(|it| *it)?.grow_to(bytes);
+        grown.inspect_err(|refusal| *intake = Err(*refusal))
+    }
+
+    pub(super) fn check(&self) -> Result<(), Refusal> {
+        self.lock().as_ref().map(drop).map_err(|it| *it)
+    }
+}
+
+/// A frame, and the size of the largest message that it completes.
+type Piece = (Frame<Bytes>, usize);
+
+/// A request's body. It counts with its announced size, because many requests that arrive
+/// interleaved would otherwise all be refused halfway.
+pub(super) struct Upload {
+    body: Incoming,
+    intake: SharedIntake,
+    size: RequestSize,
+    is_stream: bool,
+    deadline: Option<Pin<Box<Sleep>>>,
+    /// Only for a vital call, whose handler is not paced.
+    turns: Option<Paced>,
+    /// It waits for its turn.
+    held: Option<Piece>,
+}
+
+impl Upload {
+    pub(super) fn new(
+        body: Incoming,
+        intake: SharedIntake,
+        is_grpc: bool,
+        is_stream: bool,
+        turns: Option<Paced>,
+    ) -> Self {
+        Self {
+            body,
+            intake,
+            size: RequestSize::new(is_grpc),
+            is_stream,
+            deadline: None,
+            turns,
+            held: None,
+        }
+    }
+
+    /// How many times its size the largest message takes.
+    fn copies(&self) -> usize {
+        match (self.is_stream, self.turns.is_some()) {
+            // The decoder keeps its buffer until the stream ends.
+            (true, _) => 1,
+            // Nodes send long lists of small items, which grow in decoding.
+            (false, true) => 8,
+            // As it arrived, and decoded.
+            (false, false) => 2,
+        }
+    }
+
+    /// Returns the size of the largest message that this piece completes.
+    fn count(&mut self, data: &[u8]) -> Result<usize, Refusal> {
+        let completed = self.size.note(data, self.body.size_hint().lower() as usize);
+        // The handler refuses a larger request, with a better error.
+        let largest = self.size.largest().min(MESSAGE_BYTES_MAX);
+        if largest >= SMALL_BYTES {
+            if !self.is_stream && !self.body.is_end_stream() && self.deadline.is_none() {
+                self.deadline = Some(Box::pin(tokio::time::sleep(UPLOAD_TIMEOUT)));
+            }
+            self.intake.grow_to(CALL_BYTES + self.copies() * largest)?;
+        }
+        Ok(completed.min(MESSAGE_BYTES_MAX))
+    }
+
+    fn poll_counted(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Piece, axum::Error>>> {
+        let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) else {
+            let Some(deadline) = &mut self.deadline else {
+                return Poll::Pending;
+            };
+            ready!(deadline.as_mut().poll(cx));
+            let why = format!("the request did not arrive within {UPLOAD_TIMEOUT:?}");
+            return Poll::Ready(Some(Err(axum::Error::new(why))));
+        };
+        Poll::Ready(frame.map(|frame| {
+            let frame = frame.map_err(axum::Error::new)?;
+            match self.count(frame.data_ref().map_or(&[], |it| it)) {
+                Ok(completed) => Ok((frame, completed)),
+                // A stream's client gets this status. For other calls the meter answers.
+                Err(refusal) => Err(axum::Error::new(etcd::of_refused_stream(refusal))),
+            }
+        }))
+    }
+}
+
+impl HttpBody for Upload {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
+        let this = self.get_mut();
+        let (frame, completed) = match this.held.take() {
+            Some(held) => held,
+            None => match ready!(this.poll_counted(cx)?) {
+                Some(counted) => counted,
+                None => return Poll::Ready(None),
+            },
+        };
+        if let Some(turns) = this.turns.as_mut().filter(|_| completed >= PACED_BYTES) {
+            if turns.poll_turn(cx).is_pending() {
+                this.held = Some((frame, completed));
+                return Poll::Pending;
+            }
+            turns.charge(Duration::from_nanos(
+                completed as u64 * DECODING_NS_PER_BYTE,
+            ));
+        }
+        Poll::Ready(Some(Ok(frame)))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.held.is_none() && self.body.is_end_stream()
+    }
+}
