@@ -238,7 +238,8 @@ impl Operation {
 pub(crate) struct OperationStore {
     last: OperationNumber,
     operations: BTreeMap<OperationNumber, Arc<Operation>>,
-    agents: Arc<BTreeMap<NodeName, Agent>>,
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
+    agents: OrdMap<NodeName, Arc<Agent>>,
     /// The revision of the last change of an order.
     ordered_at: Revision,
     /// From level 3 on: the agents, also those that are away.
@@ -300,7 +301,7 @@ impl OperationStore {
     pub(crate) fn restored(&self, reason: &Text, at: Option<Revision>) -> Self {
         let mut store = self.clone();
         store.ordered_at = at.unwrap_or(store.ordered_at);
-        Arc::make_mut(&mut store.agents).clear();
+        store.agents.clear();
         store.barred.clear();
         for operation in store.operations.values_mut().filter(|it| !it.is_over) {
             let operation = Arc::make_mut(operation);

@@ -37,9 +37,9 @@ pub struct Agent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownAgent {
     /// The labels that it offered last.
-    pub labels: BTreeMap<String, String>,
+    pub labels: Arc<BTreeMap<String, String>>,
     /// The commands that it offered last.
-    pub commands: BTreeSet<String>,
+    pub commands: Arc<BTreeSet<String>>,
     /// The last result of its health command.
     pub health: NodeHealth,
     /// The start of the service that this result is about.
@@ -67,7 +67,7 @@ pub enum Outage<'a> {
 impl State {
     /// The agents, by the node that they work on.
     pub fn agents(&self) -> impl Iterator<Item = (&NodeName, &Agent)> {
-        self.operations.agents.iter()
+        (self.operations.agents.iter()).map(|(node, agent)| (node, &**agent))
     }
 
     /// The agents, including those that are away. Empty below feature level 3.
@@ -116,7 +116,7 @@ impl State {
 
     /// A node's agent, unless its session is revoked.
     pub(crate) fn trusted_agent(&self, node: &NodeName) -> Option<&Agent> {
-        let agent = self.operations.agents.get(node)?;
+        let agent = &**self.operations.agents.get(node)?;
         (!self.session(agent.session)?.revoked).then_some(agent)
     }
 
@@ -132,7 +132,7 @@ impl State {
         self.check_owner(&name, by)?;
         self.unrevoked(session)?;
         validate::at_most(Quantity::AgentCommands, commands.len(), WORDS_MAX)?;
-        let before = self.operations.agents.get(node);
+        let before = self.operations.agents.get(node).map(Arc::as_ref);
         if let Some(other) = before.filter(|agent| agent.session != session.id) {
             return Err(Rejection::NodeLive {
                 node: node.clone(),
@@ -167,7 +167,7 @@ impl State {
             self.remove_agent(session.id);
             self.remember_agent(node, &agent, (health, service_start), seq);
             let store = Arc::make_mut(&mut self.operations);
-            Arc::make_mut(&mut store.agents).insert(node.clone(), agent);
+            store.agents.insert(node.clone(), Arc::new(agent));
             self.touch_operations(cx);
         }
         self.claim_name(name, by);
@@ -196,8 +196,8 @@ impl State {
             }
         }
         let known = KnownAgent {
-            labels: agent.labels.clone(),
-            commands: agent.commands.clone(),
+            labels: Arc::new(agent.labels.clone()),
+            commands: Arc::new(agent.commands.clone()),
             health,
             service_start,
             offer_seq,
@@ -212,7 +212,7 @@ impl State {
         let (node, _) = self.agents().find(|(_, agent)| agent.session == session)?;
         let (node, now) = (node.clone(), self.cluster_time);
         let store = Arc::make_mut(&mut self.operations);
-        Arc::make_mut(&mut store.agents).remove(&node);
+        store.agents.remove(&node);
         if let Some(known) = store.known_agents.get_mut(&node) {
             known.left_at = Some(now);
         }

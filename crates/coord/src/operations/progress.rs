@@ -122,7 +122,7 @@ impl OperationStore {
 impl State {
     /// Takes over the operations and agents of level 2, once, when the level rises.
     pub(crate) fn adopt_operations(&mut self, cx: &mut Context<'_>) {
-        for (node, agent) in Arc::clone(&self.operations.agents).iter() {
+        for (node, agent) in &self.operations.agents.clone() {
             self.remember_agent(node, agent, (NodeHealth::Unchecked, Revision::ZERO), 0);
         }
         let running: Vec<_> = self

@@ -122,8 +122,8 @@ fn agent_details(state: &State) -> Vec<AgentDetail> {
     let details = state.known_agents().map(|(node, known)| {
         let view = AgentView {
             node: node.clone(),
-            labels: known.labels.clone(),
-            commands: known.commands.clone(),
+            labels: (*known.labels).clone(),
+            commands: (*known.commands).clone(),
         };
         let outage = state.outage_of(node);
         let is_present = outage != Some(quorate_coord::Outage::NoAgent);
