@@ -148,7 +148,7 @@ impl LockArgs {
                             self.name
                         );
                         return Err(Failure::new(Code::Unavailable, message)
-                            .with_hint("see `quorate status`")
+                            .with_hint("see `quorate status`; after a restore, servers grant no lock for a while")
                             .into());
                     }
                     let message = format!("lock `{}` was not free within {wait:?}", self.name);
