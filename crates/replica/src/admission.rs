@@ -37,8 +37,9 @@ const WRITE_TIME: Duration = Duration::from_millis(30);
 const BULK_TIME: Duration = Duration::from_millis(60);
 /// A small write costs as much as this many bytes.
 const WRITE_BYTES_MIN: u64 = 1 << 10;
-/// A write of this size is bulk, and so is one that visits this many keys or groups.
-const BULK_BYTES: u64 = 16 << 10;
+/// A write of this size is bulk.
+pub const BULK_BYTES: u64 = 16 << 10;
+/// So is one that visits this many keys or groups.
 const BULK_EFFORT: usize = 500;
 /// What each group or replica in a node's request costs, in the log and in memory.
 const ITEM_BYTES: u64 = 128;

@@ -22,8 +22,8 @@ use quorate_coord::State;
 use quorate_coord::kv::KvCaller;
 use quorate_replica::Refusal;
 use quorate_replica::admission::{
-    Class, Cost, FairQueue, Flow, Growth, RateBucket, Strain, Ticket, WriteCost, next_bulk_window,
-    next_write_window, wait_limit,
+    BULK_BYTES, Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost,
+    next_bulk_window, next_write_window, wait_limit,
 };
 use quorate_types::Principal;
 use tokio::sync::oneshot;
@@ -187,6 +187,7 @@ pub(crate) struct Admission {
     reserved_bytes: Arc<AtomicUsize>,
     request_bytes: AtomicUsize,
     vital_bytes: AtomicUsize,
+    stream_bytes: AtomicUsize,
     renewal_bytes: Arc<AtomicUsize>,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
@@ -211,6 +212,7 @@ impl Admission {
             reserved_bytes: Arc::default(),
             request_bytes: AtomicUsize::new(0),
             vital_bytes: AtomicUsize::new(0),
+            stream_bytes: AtomicUsize::new(0),
             renewal_bytes: Arc::default(),
             buckets: Mutex::default(),
             metrics,
@@ -251,16 +253,16 @@ impl Admission {
             growth,
         }: WriteCost,
     ) -> Result<Seat, Refusal> {
-        let lacks_room = match (growth, class) {
-            (Growth::None, _) => false,
-            (Growth::Sessions, _) => self.memory.is_full(),
-            (Growth::Data, Class::BulkWrites) => self.memory.write_pressure() >= Pressure::Short,
-            (Growth::Data, _) => self.memory.write_pressure() >= Pressure::Critical,
+        let is_large =
+            class == Class::BulkWrites || class == Class::VitalWrites && cost.units >= BULK_BYTES;
+        let check_room = || match self.memory.lacks_room(growth, is_large) {
+            true => Err(self.refuse(class)),
+            false => Ok(()),
         };
-        if lacks_room {
-            return Err(self.refuse(class));
-        }
+        check_room()?;
         let seat = self.admit(class, user, cost).await?;
+        // Those ahead of it in the queue may have taken the room.
+        check_room()?;
         let is_flood = || lock(&self.shares[class as usize].strain).is_overloaded(clock::now());
         let is_paced = class == Class::BulkWrites && (cost.units > cost.bytes || is_flood());
         while is_paced
@@ -473,6 +475,7 @@ fn refusal(least: Duration) -> Refusal {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
+    use quorate_replica::admission::Growth;
 
     use super::*;
 
@@ -616,29 +619,7 @@ mod tests {
         // A peer is full. That alone must not leave the groups without leaders.
         for (used_mib, passed) in [(700, true), (850, false)] {
             admission.memory.note(used_mib << 20);
-            assert_eq!(passes(Class::VitalWrites, Growth::Sessions), passed);
-        }
-    }
-
-    #[test]
-    fn new_contenders_are_refused_last_and_reports_never() {
-        let (admission, user) = start();
-        for (used_mib, growth, passed) in [
-            (910, Growth::Sessions, true),
-            (930, Growth::Sessions, false),
-            (1_000, Growth::None, true),
-        ] {
-            admission.memory.note(used_mib << 20);
-            let (class, cost) = (Class::VitalWrites, Cost::READ);
-            let admitted = admission.admit_write(
-                &user,
-                WriteCost {
-                    class,
-                    cost,
-                    growth,
-                },
-            );
-            assert_eq!(admitted.now_or_never().unwrap().is_ok(), passed);
+            assert_eq!(passes(Class::VitalWrites, Growth::Contenders), passed);
         }
     }
 }

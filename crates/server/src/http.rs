@@ -114,13 +114,15 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             request.extensions_mut().insert(self.connection.clone());
         }
         let kind = Kind::of(request.uri().path());
-        // HTTP/1 leaves unread requests in the socket.
-        let is_stream =
-            request.version() == Version::HTTP_2 && kind::streams_requests(request.uri().path());
-        let read_ahead = is_stream.then(|| Arc::clone(&self.read_ahead));
+        // HTTP/1 leaves unread requests and answers in the socket.
+        let read_ahead = (request.version() == Version::HTTP_2).then_some(&self.read_ahead);
+        let is_stream = kind::streams_requests(request.uri().path());
+        let for_requests = read_ahead.filter(|_| is_stream).cloned();
+        // The meter counts the answers of other calls.
+        let for_answers = read_ahead.filter(|_| kind.is_vital()).cloned();
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
-            let request = match &read_ahead {
+            let request = match for_requests {
                 Some(read_ahead) => request.map(|body| read_ahead.wrap(body)),
                 None => request,
             };
@@ -129,8 +131,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                     Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
                     _ => routes.router.clone().call(request).await.into_response(),
                 };
-                // The meter counts the answers of watches.
-                match read_ahead.filter(|_| kind == Kind::KeepAlive) {
+                match for_answers {
                     Some(read_ahead) => response.map(|body| read_ahead.count_answers(body)),
                     None => response,
                 }

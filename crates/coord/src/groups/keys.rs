@@ -26,6 +26,8 @@ use crate::state::State;
 
 /// Prefix of the groups' keys.
 pub const GROUP_KEYS_PREFIX: &str = "/quorate/groups/";
+/// What a change of such a key takes beside the holder's configuration.
+const CHANGE_BYTES: u64 = 128;
 
 fn push_text(json: &mut String, text: &str) {
     json.push('"');
@@ -182,6 +184,16 @@ fn write(kv: &mut KvStore, groups: &[&Group], gone: &[GroupName]) {
 }
 
 impl State {
+    /// About the most bytes that one change of each group's key adds. It visits all contenders.
+    #[must_use]
+    pub fn group_keys_bytes_max(&self) -> u64 {
+        let bytes_max = |group: &Arc<Group>| {
+            let sizes = (group.contenders.values()).map(|it| it.configuration.size_bytes());
+            sizes.max().map_or(0, |it| it as u64 + CHANGE_BYTES)
+        };
+        self.groups.by_id.iter().map(bytes_max).sum()
+    }
+
     /// Writes the keys of all groups that changed, at one key-value revision.
     pub(super) fn write_group_keys(&mut self, cx: &mut Context<'_>) {
         if cx.moved.is_empty() && cx.gone.is_empty() {

@@ -1,108 +1,121 @@
 //! Which commands are refused while memory is short (docs/guides/overload.md#memory).
 
 use quorate_coord::kv::{AuthChange, KvOp};
-use quorate_coord::{AccessChange, Command, OperationCommand, State};
-use quorate_types::ShardOrder;
+use quorate_coord::{AccessChange, Command, OperationCommand, ShardCommand, State};
+use quorate_types::{ReplicaReport, ShardOrder};
 
-use super::{BULK_BYTES, FLAT_ENTRIES_MAX};
+use super::{BULK_BYTES, FLAT_ENTRIES_MAX, ITEM_BYTES};
 use crate::snapshot_pace::txn_entries;
 
-/// A smaller spec is never refused: operators need such updates, for example to pause a failover.
-const LARGE_SPEC_BYTES: usize = 1 << 10;
+/// A smaller spec or report is never refused: tenures depend on such reports, and operators on such
+/// updates, for example to pause a failover.
+const LARGE_BYTES: usize = 1 << 10;
 
-/// What a flood of one kind of command would fill the memory with.
+/// What a flood of one kind of command would fill the memory with, in the order of refusal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Growth {
-    /// Nothing. It always passes, since it may be the way out.
-    None,
-    /// Sessions and what they hold. Groups need them for a leader, so they are refused last.
-    Sessions,
     /// Keys, leases, groups and the like.
     Data,
+    /// Sessions, and what they stand for. Groups need them for a leader.
+    Contenders,
+    /// A session's last report, or the answer to it. Elections need them to finish.
+    Reports,
+    /// Nothing. It always passes, since it may be the way out.
+    None,
 }
 
 impl Growth {
+    /// Every command is listed, so that the compiler asks about each new one.
     pub(super) fn of(command: &Command, state: &State) -> Self {
-        match command {
-            Command::OpenSession { .. } | Command::Contend { .. } => Self::Sessions,
-            // A session remembers its last answer, which may refuse each item.
-            Command::Withdraw { .. } | Command::Report { .. }
-                if command.size_bytes() as u64 >= BULK_BYTES =>
-            {
-                Self::Sessions
+        // A session remembers its last answer, which may refuse each item.
+        let is_large = |items| command.size_bytes() + items * ITEM_BYTES as usize >= LARGE_BYTES;
+        let (growth, applies) = match command {
+            // A large transaction takes memory as a log entry, even if it only deletes.
+            Command::Kv { op, .. } => {
+                let is_large = matches!(op, KvOp::Txn(_)) && op.size_bytes() as u64 >= BULK_BYTES;
+                (
+                    Self::Data,
+                    puts(op) || is_large || txn_entries(op) > FLAT_ENTRIES_MAX,
+                )
             }
-            _ if adds_data(command, state) => Self::Data,
-            _ => Self::None,
-        }
+            Command::Auth { change, .. } => (Self::Data, adds_rights(change)),
+            Command::Access { change } => {
+                (Self::Data, matches!(change, AccessChange::Grant { .. }))
+            }
+            // Nodes create their groups at each start.
+            Command::CreateGroups { groups } => (
+                Self::Data,
+                groups.iter().any(|it| state.group(&it.0).is_none()),
+            ),
+            Command::UpdateGroup { spec, .. } => (Self::Data, spec.size_bytes() >= LARGE_BYTES),
+            Command::SteerShards { order } => match order {
+                ShardOrder::Change { spec, .. } => {
+                    (Self::Data, spec.group.size_bytes() >= LARGE_BYTES)
+                }
+                _ => (Self::Data, matches!(order, ShardOrder::Split { .. })),
+            },
+            Command::CreateShards { .. }
+            | Command::GrantLease { .. }
+            | Command::StartOperation { .. }
+            | Command::Operations(OperationCommand::Start(_)) => (Self::Data, true),
+            Command::OpenSession { .. }
+            | Command::Contend { .. }
+            | Command::OfferSteps { .. }
+            | Command::Shards(ShardCommand::HostReplicas { .. }) => (Self::Contenders, true),
+            Command::Shards(ShardCommand::Report { reports, .. }) => {
+                let stands = |it| matches!(it, &ReplicaReport::Stand { .. });
+                (Self::Contenders, reports.iter().any(stands))
+            }
+            Command::Withdraw { groups, .. } => (Self::Reports, is_large(groups.len())),
+            Command::Report { reports, .. } => (Self::Reports, is_large(reports.len())),
+            Command::HostShards { .. } | Command::Operations(OperationCommand::Offer { .. }) => {
+                (Self::Reports, is_large(0))
+            }
+            // These remove something, or change what has a limit of its own.
+            Command::CloseSession { .. }
+            | Command::RevokeSession { .. }
+            | Command::ExpireSessions { .. }
+            | Command::VacateTenures { .. }
+            | Command::Advance
+            | Command::DeleteGroup { .. }
+            | Command::ReportFaulty { .. }
+            | Command::WithdrawReport { .. }
+            | Command::Transfer { .. }
+            | Command::AbortTransfer { .. }
+            | Command::AdmitNode { .. }
+            | Command::Rebalance { .. }
+            | Command::CompactKv { .. }
+            | Command::RevokeLease { .. }
+            | Command::Alarm { .. }
+            | Command::MarkSilent { .. }
+            | Command::UnmarkSilent { .. }
+            | Command::RaiseFeatureLevel { .. }
+            | Command::AskForMembers { .. }
+            | Command::Decide { .. }
+            | Command::MemberKeys { .. }
+            | Command::Elected { .. }
+            | Command::ShardMerged { .. }
+            | Command::Shards(_)
+            | Command::Divergences(_)
+            | Command::ReportStep { .. }
+            | Command::SteerOperation { .. }
+            | Command::Operations(_)
+            | Command::Names(_)
+            | Command::Overload(_)
+            | Command::Audit(_) => (Self::None, true),
+        };
+        if applies { growth } else { Self::None }
     }
 }
 
-/// Every command is listed, so that the compiler asks about each new one.
-fn adds_data(command: &Command, state: &State) -> bool {
-    match command {
-        // A large transaction takes memory as a log entry, even if it only deletes.
-        Command::Kv { op, .. } => {
-            let is_large = matches!(op, KvOp::Txn(_)) && op.size_bytes() as u64 >= BULK_BYTES;
-            puts(op) || is_large || txn_entries(op) > FLAT_ENTRIES_MAX
-        }
-        Command::Auth { change, .. } => matches!(
-            change,
-            AuthChange::AddUser { .. }
-                | AuthChange::AddRole { .. }
-                | AuthChange::GrantRole { .. }
-                | AuthChange::GrantPermission { .. }
-        ),
-        Command::Access { change } => matches!(change, AccessChange::Grant { .. }),
-        // Nodes create their groups at each start.
-        Command::CreateGroups { groups } => groups.iter().any(|it| state.group(&it.0).is_none()),
-        Command::UpdateGroup { spec, .. } => spec.size_bytes() >= LARGE_SPEC_BYTES,
-        Command::SteerShards { order } => match order {
-            ShardOrder::Change { spec, .. } => spec.group.size_bytes() >= LARGE_SPEC_BYTES,
-            _ => matches!(order, ShardOrder::Split { .. }),
-        },
-        Command::Operations(command) => matches!(command, OperationCommand::Start(_)),
-        Command::CreateShards { .. }
-        | Command::GrantLease { .. }
-        | Command::StartOperation { .. } => true,
-        // Nodes send these, and refusing them could cost a tenure or data.
-        Command::OpenSession { .. }
-        | Command::Contend { .. }
-        | Command::Report { .. }
-        | Command::ReportFaulty { .. }
-        | Command::HostShards { .. }
-        | Command::ShardMerged { .. }
-        | Command::Shards(_)
-        | Command::Divergences(_)
-        | Command::OfferSteps { .. }
-        | Command::ReportStep { .. }
-        // These remove something, or change what has a limit of its own.
-        | Command::CloseSession { .. }
-        | Command::RevokeSession { .. }
-        | Command::ExpireSessions { .. }
-        | Command::VacateTenures { .. }
-        | Command::Advance
-        | Command::DeleteGroup { .. }
-        | Command::Withdraw { .. }
-        | Command::WithdrawReport { .. }
-        | Command::Transfer { .. }
-        | Command::AbortTransfer { .. }
-        | Command::AdmitNode { .. }
-        | Command::Rebalance { .. }
-        | Command::CompactKv { .. }
-        | Command::RevokeLease { .. }
-        | Command::Alarm { .. }
-        | Command::MarkSilent { .. }
-        | Command::UnmarkSilent { .. }
-        | Command::RaiseFeatureLevel { .. }
-        | Command::AskForMembers { .. }
-        | Command::Decide { .. }
-        | Command::MemberKeys { .. }
-        | Command::Elected { .. }
-        | Command::SteerOperation { .. }
-        | Command::Names(_)
-        | Command::Overload(_)
-        | Command::Audit(_) => false,
-    }
+fn adds_rights(change: &AuthChange) -> bool {
+    matches!(
+        change,
+        AuthChange::AddUser { .. }
+            | AuthChange::AddRole { .. }
+            | AuthChange::GrantRole { .. }
+            | AuthChange::GrantPermission { .. }
+    )
 }
 
 fn puts(op: &KvOp) -> bool {
@@ -150,5 +163,29 @@ mod tests {
             };
             assert_eq!(Growth::of(&update, &state), expected);
         }
+    }
+
+    #[test]
+    fn a_report_counts_by_its_items_and_one_that_stands_as_a_contender() {
+        let session = SessionKey {
+            id: SessionId(1),
+            created: Revision(1),
+        };
+        let (name, state) = (GroupName::new("g").unwrap(), State::new());
+        for (count, expected) in [(1, Growth::None), (10, Growth::Reports)] {
+            let groups = vec![name.clone(); count];
+            let withdraw = Command::Withdraw { session, groups };
+            assert_eq!(Growth::of(&withdraw, &state), expected);
+        }
+        let reports = vec![ReplicaReport::Stand {
+            shard: ShardKey {
+                name,
+                id: ShardId(1),
+            },
+            data: DataId(1),
+            spec: ContenderSpec::default(),
+        }];
+        let stand = Command::Shards(ShardCommand::Report { session, reports });
+        assert_eq!(Growth::of(&stand, &state), Growth::Contenders);
     }
 }

@@ -20,19 +20,21 @@ impl Admission {
     /// Reserves memory for one keep-alive from the budget that all streams share. `None` if full.
     pub(crate) fn try_renewal(&self) -> Option<Counted> {
         let counted = Counted::add(&self.renewal_bytes, RENEWAL_BYTES);
-        (self.renewal_bytes.load(Relaxed) <= self.memory.vital_budget() / 4).then_some(counted)
+        (self.renewal_bytes.load(Relaxed) <= self.memory.stream_budget() / 4).then_some(counted)
     }
 
     /// The memory for the requests that wait on streams.
     pub(crate) fn read_ahead_budget(&self) -> usize {
-        self.memory.vital_budget() / 2
+        self.memory.stream_budget() / 2
     }
 }
 
-/// Vital calls have their own memory, so that no flood of others takes it.
+/// The kinds of calls that cannot take each other's memory.
 #[derive(Clone, Copy)]
 pub(crate) enum Budget {
-    Vital,
+    /// Open streams of sessions and keep-alives, which a client can leak.
+    VitalStreams,
+    VitalRequests,
     Other,
 }
 
@@ -60,7 +62,8 @@ impl Intake {
 
     fn total_bytes(&self) -> &AtomicUsize {
         match self.budget {
-            Budget::Vital => &self.admission.vital_bytes,
+            Budget::VitalStreams => &self.admission.stream_bytes,
+            Budget::VitalRequests => &self.admission.vital_bytes,
             Budget::Other => &self.admission.request_bytes,
         }
     }
@@ -75,22 +78,44 @@ impl Intake {
             return Ok(());
         }
         let memory = &self.admission.memory;
-        let (bytes_max, class) = match self.budget {
-            Budget::Vital => (memory.vital_budget(), Class::VitalWrites),
-            Budget::Other if bytes > ASSURED_BYTES => (memory.request_budget(), Class::BulkWrites),
-            Budget::Other => (memory.request_budget(), Class::Writes),
+        let bytes_max = match self.budget {
+            Budget::VitalStreams if memory.is_at_limit() => 0,
+            Budget::VitalStreams => memory.stream_budget(),
+            Budget::VitalRequests | Budget::Other => memory.request_budget(),
         };
         match own + total <= bytes_max {
             true => Ok(()),
-            false => Err(self.admission.refuse(class)),
+            false => Err(self.refuse()),
         }
+    }
+
+    /// Refuses to let a buffer grow that is not counted, as the last resort.
+    pub(crate) fn check_buffer(&self) -> Result<(), Refusal> {
+        match self.admission.memory.is_at_limit() {
+            true => Err(self.refuse()),
+            false => Ok(()),
+        }
+    }
+
+    fn refuse(&self) -> Refusal {
+        self.admission.refuse(match self.budget {
+            Budget::VitalStreams | Budget::VitalRequests => Class::VitalWrites,
+            Budget::Other if self.bytes > ASSURED_BYTES => Class::BulkWrites,
+            Budget::Other => Class::Writes,
+        })
+    }
+
+    /// Gives back all that it holds.
+    pub(crate) fn clear(&mut self) {
+        let bytes = std::mem::take(&mut self.bytes);
+        self.connection_bytes.fetch_sub(bytes, Relaxed);
+        self.total_bytes().fetch_sub(bytes, Relaxed);
     }
 }
 
 impl Drop for Intake {
     fn drop(&mut self) {
-        self.connection_bytes.fetch_sub(self.bytes, Relaxed);
-        self.total_bytes().fetch_sub(self.bytes, Relaxed);
+        self.clear();
     }
 }
 
@@ -108,13 +133,15 @@ mod tests {
     }
 
     #[test]
-    fn vital_calls_are_bounded_among_themselves_whatever_others_take() {
+    fn leaked_vital_streams_are_bounded_and_leave_room_for_vital_requests() {
         let admission = Arc::new(super::super::tests::start().0);
         let _flood = fill(&admission, Budget::Other, 1 << 20);
         admission.memory.note(900 << 20);
-        let fill = || fill(&admission, Budget::Vital, 4 << 10);
+        let reports = || fill(&admission, Budget::VitalRequests, 1 << 20).len();
+        let fill = || fill(&admission, Budget::VitalStreams, 4 << 10);
         let leaks = [(); 20].map(|()| fill());
         assert_eq!((leaks[0].len(), leaks[19].len()), (32_768, 8));
+        assert_eq!(reports(), 16);
         drop(leaks);
         assert_eq!(fill().len(), 32_768);
     }

@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
+use quorate_replica::admission::Growth;
+
 use super::fullness::{Fullness, PeerFullness};
 use super::lag::Lag;
 
@@ -13,6 +15,8 @@ use super::lag::Lag;
 const SHORT_PERCENT: u64 = 65;
 const CRITICAL_PERCENT: u64 = 80;
 const EXHAUSTED_PERCENT: u64 = 87;
+/// Every command that adds anything is refused below this, so only buffers can take memory here.
+const LAST_PERCENT: u64 = 93;
 /// What the deletion of a leased key adds to the history and to the versions in use.
 pub(crate) const EXPIRY_BYTES: u64 = 384;
 /// Version 1 of cgroups writes "no limit" as a number above this.
@@ -44,7 +48,9 @@ pub(crate) struct Memory {
     /// The last reading. Memory that an answer has freed stays with the process at first.
     resident: AtomicU64,
     /// What the end of all leases would add. That cannot be refused, so writes leave room for it.
-    reserved: AtomicU64,
+    for_leases: AtomicU64,
+    /// The same for an election in every group.
+    for_elections: AtomicU64,
     peers: PeerFullness,
     /// Apply lag, which is reported to peers in the same byte as memory use.
     pub(super) lag: Lag,
@@ -57,7 +63,8 @@ impl Memory {
             used: AtomicU64::new(0),
             unsent: Arc::default(),
             resident: AtomicU64::new(0),
-            reserved: AtomicU64::new(0),
+            for_leases: AtomicU64::new(0),
+            for_elections: AtomicU64::new(0),
             peers: PeerFullness::default(),
             lag: Lag::default(),
         }
@@ -90,12 +97,20 @@ impl Memory {
     }
 
     pub(super) fn note_leased_keys(&self, count: usize) {
-        self.reserved
-            .store(count as u64 * EXPIRY_BYTES, Ordering::Relaxed);
+        (self.for_leases).store(count as u64 * EXPIRY_BYTES, Ordering::Relaxed);
+    }
+
+    /// An election writes its group's key twice: when the holder prepares, and when it leads.
+    pub(super) fn note_group_keys(&self, bytes_max: u64) {
+        (self.for_elections).store(2 * bytes_max, Ordering::Relaxed);
+    }
+
+    fn reserved(&self) -> u64 {
+        self.for_leases.load(Ordering::Relaxed) + self.for_elections.load(Ordering::Relaxed)
     }
 
     fn with_reserve(&self) -> u64 {
-        self.in_use() + self.reserved.load(Ordering::Relaxed)
+        self.in_use() + self.reserved()
     }
 
     fn percent(&self, bytes: u64) -> u64 {
@@ -129,11 +144,30 @@ impl Memory {
             })
     }
 
-    /// Whether this server, or another with much the same state, is about to be killed.
-    pub(super) fn is_full(&self) -> bool {
-        Fullness::at_percent(self.percent(self.in_use())) == Fullness::Full
-            || self.pressure() >= Pressure::Critical
-                && self.peers.highest(Instant::now()) == Fullness::Full
+    /// Whether a command has to be refused for what it adds. Large ones are refused first, so that
+    /// a flood of them leaves room for small ones.
+    pub(super) fn lacks_room(&self, growth: Growth, is_large: bool) -> bool {
+        let bytes = match growth {
+            Growth::Data if is_large => return self.write_pressure() >= Pressure::Short,
+            Growth::Data => return self.write_pressure() >= Pressure::Critical,
+            Growth::Contenders => self.with_reserve(),
+            // The reserve is for the elections that they finish.
+            Growth::Reports => self.in_use(),
+            Growth::None => return false,
+        };
+        match self.pressure_at(bytes) {
+            Pressure::None | Pressure::Short => false,
+            Pressure::Exhausted if is_large => true,
+            // One full peer alone must not leave the groups without leaders.
+            Pressure::Critical | Pressure::Exhausted => {
+                let own = Fullness::at_percent(self.percent(bytes));
+                own.max(self.peers.highest(Instant::now())) == Fullness::Full
+            }
+        }
+    }
+
+    pub(super) fn is_at_limit(&self) -> bool {
+        self.percent(self.in_use()) >= LAST_PERCENT
     }
 
     /// The byte that tells a peer how full memory is.
@@ -149,8 +183,8 @@ impl Memory {
         self.lag.note_report(byte, Instant::now());
     }
 
-    /// The memory for vital calls. It does not shrink, since leases depend on them.
-    pub(super) fn vital_budget(&self) -> usize {
+    /// The memory for vital streams. It stays whole until the last, since leases depend on them.
+    pub(super) fn stream_budget(&self) -> usize {
         self.limit().unwrap_or_else(|| *HOST_BYTES) as usize / 4
     }
 
@@ -165,7 +199,7 @@ impl Memory {
         usize::try_from(room).unwrap_or(usize::MAX)
     }
 
-    /// The memory for all other requests under way.
+    /// The memory for the vital requests under way, and as much for the others.
     pub(super) fn request_budget(&self) -> usize {
         let limit = self.limit().unwrap_or_else(|| *HOST_BYTES) as usize;
         (self.room_before(Pressure::Critical) / 2).clamp(limit / 32, limit / 4)
@@ -178,9 +212,9 @@ impl Memory {
             return Some("another server's or a witness's memory is short".into());
         }
         let limit = self.limit().filter(|_| own > Pressure::None)?;
-        let reserved = match self.reserved.load(Ordering::Relaxed) >> 20 {
+        let reserved = match self.reserved() >> 20 {
             0 => String::new(),
-            mib => format!(", and {mib} reserved for the end of leases"),
+            mib => format!(", and {mib} reserved for elections and the end of leases"),
         };
         let used = self.in_use();
         Some(format!(
@@ -269,6 +303,28 @@ mod tests {
             (Pressure::None, Pressure::Critical)
         );
         assert!(memory.shortage().unwrap().contains("183 reserved"));
+    }
+
+    #[test]
+    fn contenders_leave_room_for_elections_whose_reports_still_pass() {
+        let memory = Memory::with_limit(Some(1 << 30));
+        let refused = || {
+            [
+                Growth::Data,
+                Growth::Contenders,
+                Growth::Reports,
+                Growth::None,
+            ]
+            .map(|it| memory.lacks_room(it, false))
+        };
+        memory.note(500 << 20);
+        memory.note_group_keys(200 << 20);
+        assert_eq!(refused(), [true, false, false, false]);
+        assert!(memory.lacks_room(Growth::Contenders, true));
+        memory.note_group_keys(220 << 20);
+        assert_eq!(refused(), [true, true, false, false]);
+        memory.note(930 << 20);
+        assert_eq!(refused(), [true, true, true, false]);
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use quorate_consensus::{PeerState, Role};
 use quorate_types::{ClusterMode, Revision};
+use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use super::memory::cgroup_limit;
@@ -16,6 +17,9 @@ const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
 const LAG_INTERVAL: Duration = Duration::from_millis(20);
 const PEER_SILENCE_MAX: Duration = Duration::from_secs(1);
 const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
+const GROUPS_INTERVAL: Duration = Duration::from_millis(100);
+/// A visit of all groups is followed by a rest that is this many times as long.
+const GROUPS_REST: u32 = 20;
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Most users that get a series in the metrics.
 const USERS_MAX: usize = 100;
@@ -24,6 +28,7 @@ const USERS_MAX: usize = 100;
 pub(crate) async fn follow_forever(api: Arc<ApiState>) {
     tokio::join!(
         follow_memory(&api),
+        follow_groups(&api),
         follow_queues(&api),
         follow_lag(&api),
         report(&api)
@@ -52,6 +57,30 @@ async fn follow_memory(api: &ApiState) {
                 MEMORY_INTERVAL
             })
             .await;
+        }
+    }
+}
+
+/// Keeps the reserve for elections up to date.
+async fn follow_groups(api: &ApiState) {
+    let (memory, mut seen) = (&api.calls.admission.memory, None);
+    let mut changes = api.publisher.changes();
+    loop {
+        if memory.limit().is_none() {
+            sleep(LIMIT_INTERVAL).await;
+            continue;
+        }
+        let (began, version) = (Instant::now(), api.publisher.version());
+        let revision = version.state.revision();
+        if seen.replace(revision) == Some(revision) {
+            drop(version);
+        } else if let Ok(bytes) = spawn_blocking(move || version.state.group_keys_bytes_max()).await
+        {
+            memory.note_group_keys(bytes);
+        }
+        sleep((began.elapsed() * GROUPS_REST).clamp(GROUPS_INTERVAL, LIMIT_INTERVAL)).await;
+        if changes.changed().await.is_err() {
+            return;
         }
     }
 }

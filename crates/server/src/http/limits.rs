@@ -30,7 +30,9 @@ const CONNECTION_WINDOW_BYTES: u32 = 64 * 1024 * 1024;
 pub(super) const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
 
 #[derive(Debug, thiserror::Error)]
-#[error("unanswered requests on streams take an eighth of the memory, and it has sent the most")]
+#[error(
+    "waiting requests on streams and unread answers take an eighth of the memory, and it has the most"
+)]
 pub(super) struct TooManyUnread;
 
 /// How many clients fit beside the files that the server needs itself.

@@ -22,8 +22,8 @@ use crate::admission::backlog::{BACKLOG, Backlog, Queued};
 use crate::admission::{Admission, Budget, COUNTED_BYTES, Counted, Intake};
 use crate::{access, etcd};
 
-/// What a vital call takes beside its request.
-const VITAL_CALL_BYTES: usize = 4 << 10;
+/// What an open stream of keep-alives takes.
+const KEEP_ALIVE_BYTES: usize = 4 << 10;
 /// What a transaction's comparison or operation takes until it is answered.
 const ENTRY_BYTES: usize = 600;
 /// The streams of a connection with this many open calls are the first to be ended.
@@ -40,9 +40,9 @@ pub(crate) struct Meter {
     /// For the tasks that streams spawn. They never end, so they would starve new calls in `lane`.
     background_lane: Arc<Lane>,
     request_bytes: Arc<AtomicUsize>,
-    /// Of calls that stay open for long.
     waiter_bytes: Arc<AtomicUsize>,
     vital_bytes: Arc<AtomicUsize>,
+    stream_bytes: Arc<AtomicUsize>,
     backlog: Arc<Backlog>,
 }
 
@@ -55,6 +55,7 @@ impl Meter {
             request_bytes: Arc::default(),
             waiter_bytes: Arc::default(),
             vital_bytes: Arc::default(),
+            stream_bytes: Arc::default(),
             backlog: Arc::default(),
         })
     }
@@ -77,18 +78,10 @@ impl Meter {
             }
             _ => etcd::refusal_response(etcd::of_refusal(refusal), is_grpc),
         };
-        let intake = match self.begin(kind) {
+        let is_stream = streams_requests(request.uri().path());
+        let intake = match self.begin(kind, is_stream) {
             Ok(intake) => SharedIntake::new(intake),
             Err(refusal) => return refuse(refusal),
-        };
-        let is_stream = streams_requests(request.uri().path());
-        // The call's own intake ends when its answer begins, which is at once for a watch.
-        let counted = match kind {
-            Kind::Stream if is_stream => {
-                let account = &self.waiter_bytes;
-                SharedIntake::new(Intake::new(&self.admission, Budget::Other, account))
-            }
-            _ => intake.clone(),
         };
         // For a watch's requests and for WebSockets, which outlive this call.
         match kind {
@@ -96,22 +89,11 @@ impl Meter {
             Kind::KeepAlive => drop(request.extensions_mut().insert(intake.clone())),
             _ => {}
         }
-        let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
-        let request = request.map(|body| match is_stream && !is_grpc {
-            // It has no prefixes that announce a size.
-            true => Body::new(body),
-            false => Body::new(Upload::new(
-                body,
-                counted.clone(),
-                is_grpc,
-                is_stream,
-                turns,
-            )),
-        });
+        let request = request.map(|body| self.upload(body, &intake, kind, is_stream, is_grpc));
         if kind.is_vital() {
             let response = handler(request).await;
             return match intake.check() {
-                Ok(()) => response.map(|body| hold(body, counted)),
+                Ok(()) => response.map(|body| hold(body, intake)),
                 Err(refusal) => refuse(refusal),
             };
         }
@@ -125,21 +107,50 @@ impl Meter {
         if let Err(refusal) = intake.check().and_then(|()| self.check_answer(kind, bytes)) {
             return refuse(refusal);
         }
-        let body = if is_stream { hold(body, counted) } else { body };
         Response::from_parts(head, self.download(body, kind, is_grpc))
     }
 
-    fn begin(self: &Arc<Self>, kind: Kind) -> Result<Intake, Refusal> {
+    fn begin(self: &Arc<Self>, kind: Kind, is_stream: bool) -> Result<Intake, Refusal> {
         if kind == Kind::Stream {
             self.admission.check_stream(self.has_many_calls())?;
         }
-        let (budget, account, bytes) = match kind {
-            Kind::Vital | Kind::KeepAlive => (Budget::Vital, &self.vital_bytes, VITAL_CALL_BYTES),
-            Kind::Waiter => (Budget::Other, &self.waiter_bytes, CALL_BYTES),
-            _ => (Budget::Other, &self.request_bytes, CALL_BYTES),
+        let mut intake = match kind == Kind::KeepAlive || kind == Kind::Vital && is_stream {
+            true => Intake::new(&self.admission, Budget::VitalStreams, &self.stream_bytes),
+            false => self.request_intake(kind),
         };
-        let mut intake = Intake::new(&self.admission, budget, account);
+        let bytes = match kind {
+            Kind::KeepAlive => KEEP_ALIVE_BYTES,
+            _ => CALL_BYTES,
+        };
         intake.grow_to(bytes).map(|()| intake)
+    }
+
+    fn request_intake(&self, kind: Kind) -> Intake {
+        let (budget, account) = match kind {
+            Kind::Vital | Kind::KeepAlive => (Budget::VitalRequests, &self.vital_bytes),
+            Kind::Waiter => (Budget::Other, &self.waiter_bytes),
+            Kind::Read | Kind::Stream | Kind::Other => (Budget::Other, &self.request_bytes),
+        };
+        Intake::new(&self.admission, budget, account)
+    }
+
+    fn upload(
+        &self,
+        body: Incoming,
+        call: &SharedIntake,
+        kind: Kind,
+        is_stream: bool,
+        is_grpc: bool,
+    ) -> Body {
+        let intake = match is_stream {
+            false => call.clone(),
+            // Its messages count apart from the call, one after the other.
+            true if is_grpc => SharedIntake::new(self.request_intake(kind)),
+            // JSON has no prefixes that announce their sizes.
+            true => return Body::new(body),
+        };
+        let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
+        Body::new(Upload::new(body, intake, is_grpc, is_stream, turns))
     }
 
     fn check_answer(self: &Arc<Self>, kind: Kind, bytes: usize) -> Result<(), Refusal> {
@@ -157,7 +168,7 @@ impl Meter {
 
     /// Counts the entries of the current call's request, which grow a hundredfold in decoding.
     pub(crate) fn count_entries(entries: usize) -> Result<(), Refusal> {
-        let grow = |intake: &SharedIntake| intake.grow_to(entries * ENTRY_BYTES);
+        let grow = |intake: &SharedIntake| intake.update(|it| it.grow_to(entries * ENTRY_BYTES));
         INTAKE.try_with(grow).unwrap_or(Ok(()))
     }
 
@@ -187,7 +198,7 @@ tokio::task_local! {
     static INTAKE: SharedIntake;
 }
 
-/// Keeps a stream's requests counted for as long as it answers.
+/// Keeps a vital call counted for as long as it answers.
 fn hold(body: Body, intake: SharedIntake) -> Body {
     Body::new(body.map_err(move |error| {
         let _intake = &intake;

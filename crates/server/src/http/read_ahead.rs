@@ -1,4 +1,5 @@
-//! Bounds the memory of the requests that wait on streams (docs/guides/overload.md#memory).
+//! Bounds the memory of the requests that wait on streams, and of unread answers to vital calls
+//! (docs/guides/overload.md#memory).
 //!
 //! `h2` takes about 300 bytes for each unread frame, however small, and keeps that memory until the
 //! connection ends. It does not say how many frames wait, so each stream reads ahead to count them.
@@ -17,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::limits::STREAM_WINDOW_BYTES;
-use crate::admission::Admission;
+use crate::admission::{Admission, LARGE_BYTES};
 
 const FRAME_BYTES: usize = 320;
 /// A connection updates the ledger, which takes a lock, only when its use has changed this much.
@@ -99,6 +100,13 @@ struct Waiting {
     data_bytes: usize,
 }
 
+impl Waiting {
+    fn grow_to(&mut self, data_bytes: usize) {
+        let more = data_bytes - std::mem::replace(&mut self.data_bytes, data_bytes);
+        self.connection.data_bytes.fetch_add(more, Relaxed);
+    }
+}
+
 impl Drop for Waiting {
     fn drop(&mut self) {
         self.connection.frames.fetch_sub(self.frames, Relaxed);
@@ -136,11 +144,17 @@ impl ReadAhead {
         ))
     }
 
-    /// Passes on a stream's answers, and counts those that wait for the client.
+    /// Passes on a call's answers, and counts those that wait for the client. The largest counts
+    /// until the call ends, because the encoder keeps its buffer.
     pub(super) fn count_answers(self: Arc<Self>, body: Body) -> Body {
+        let mut buffer = self.count(0, 0);
         Body::new(body.map_frame(move |frame| {
             frame.map_data(|data| {
-                let _waiting = self.count(1, data.len());
+                let is_largest = data.len() > buffer.data_bytes.max(LARGE_BYTES);
+                if is_largest {
+                    buffer.grow_to(data.len());
+                }
+                let _waiting = self.count(1, if is_largest { 0 } else { data.len() });
                 Bytes::from_owner(Unsent { data, _waiting })
             })
         }))
@@ -242,6 +256,19 @@ mod tests {
         assert!(!connection.exceeded.is_cancelled());
         let _waiting = [(); 2].map(|()| connection.count(1, 200_000));
         assert!(connection.exceeded.is_cancelled());
+    }
+
+    #[tokio::test]
+    async fn the_largest_answer_counts_until_its_call_ends() {
+        let connection = ledger(1 << 20).open(1);
+        let answers =
+            [100_000, 300_000, 200_000, 10].map(|size| Ok::<_, axum::Error>(vec![0; size]));
+        let body = Body::from_stream(stream::iter(answers));
+        let mut body = Arc::clone(&connection).count_answers(body);
+        while body.frame().await.is_some() {}
+        assert_eq!(connection.data_bytes.load(Relaxed), 300_000);
+        drop(body);
+        assert_eq!(connection.data_bytes.load(Relaxed), 0);
     }
 
     #[tokio::test]

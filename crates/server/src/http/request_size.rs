@@ -27,6 +27,15 @@ impl RequestSize {
         self.largest
     }
 
+    /// The size of the gRPC message that has begun to arrive, or 0.
+    pub(super) fn arriving(&self) -> usize {
+        if self.received > 0 {
+            self.announced()
+        } else {
+            0
+        }
+    }
+
     /// Returns the size of the largest gRPC message that a piece completes. `left` is the rest of
     /// `Content-Length`.
     pub(super) fn note(&mut self, mut piece: &[u8], left: usize) -> usize {
@@ -87,6 +96,7 @@ mod tests {
                 let mut size = RequestSize::new(true);
                 let completed = bytes.chunks(length).map(|it| size.note(it, 0)).max();
                 assert_eq!((completed, size.largest()), (Some(expected), expected));
+                assert_eq!(size.arriving(), 0);
             }
         }
     }

@@ -25,7 +25,7 @@ const SMALL_BYTES: usize = 2 << 10;
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// A vital message of this size is decoded in turns with other work, at about this speed.
 const PACED_BYTES: usize = 16 << 10;
-const DECODING_NS_PER_BYTE: u64 = 10;
+const DECODING_NS_PER_BYTE: u64 = 20;
 
 /// A request's memory, or why it was refused.
 #[derive(Clone)]
@@ -41,10 +41,17 @@ impl SharedIntake {
     }
 
     /// A refusal frees all that it holds, and is final.
-    pub(super) fn grow_to(&self, bytes: usize) -> Result<(), Refusal> {
+    pub(super) fn update(
+        &self,
+        update: impl FnOnce(&mut Intake) -> Result<(), Refusal>,
+    ) -> Result<(), Refusal> {
         let mut intake = self.lock();
-        let grown = intake.as_mut().map_err(|it| *it)?.grow_to(bytes);
-        grown.inspect_err(|refusal| *intake = Err(*refusal))
+        let updated = update(intake.as_mut().map_err(|it| *it)?);
+        updated.inspect_err(|refusal| *intake = Err(*refusal))
+    }
+
+    fn clear(&self) {
+        self.lock().iter_mut().for_each(Intake::clear);
     }
 
     pub(super) fn check(&self) -> Result<(), Refusal> {
@@ -88,10 +95,10 @@ impl Upload {
         }
     }
 
-    /// How many times its size the largest message takes.
+    /// How many times its size a message takes.
     fn copies(&self) -> usize {
         match (self.is_stream, self.turns.is_some()) {
-            // The decoder keeps its buffer until the stream ends.
+            // It counts only until it is decoded.
             (true, _) => 1,
             // Nodes send long lists of small items, which grow in decoding.
             (false, true) => 8,
@@ -102,14 +109,26 @@ impl Upload {
 
     /// Returns the size of the largest message that this piece completes.
     fn count(&mut self, data: &[u8]) -> Result<usize, Refusal> {
+        let largest_before = self.size.largest();
         let completed = self.size.note(data, self.body.size_hint().lower() as usize);
-        // The handler refuses a larger request, with a better error.
-        let largest = self.size.largest().min(MESSAGE_BYTES_MAX);
-        if largest >= SMALL_BYTES {
-            if !self.is_stream && !self.body.is_end_stream() && self.deadline.is_none() {
+        let mut bytes = self.size.largest();
+        if self.is_stream && bytes >= SMALL_BYTES {
+            // The decoder keeps a buffer for the largest message until the stream ends.
+            if bytes > largest_before {
+                self.intake.update(|it| it.check_buffer())?;
+            }
+            if completed > 0 && self.deadline.take().is_some() {
+                self.intake.clear();
+            }
+            bytes = self.size.arriving();
+        }
+        if bytes >= SMALL_BYTES {
+            if !self.body.is_end_stream() && self.deadline.is_none() {
                 self.deadline = Some(Box::pin(tokio::time::sleep(UPLOAD_TIMEOUT)));
             }
-            self.intake.grow_to(CALL_BYTES + self.copies() * largest)?;
+            // The handler refuses a larger request, with a better error.
+            let bytes = CALL_BYTES + self.copies() * bytes.min(MESSAGE_BYTES_MAX);
+            self.intake.update(|it| it.grow_to(bytes))?;
         }
         Ok(completed.min(MESSAGE_BYTES_MAX))
     }
