@@ -13,10 +13,11 @@
 //! shorter: it ends after `phase` while vacant, and after `token` while polling. The holder may
 //! lead only in the phases `active`, `draining` and `revoking`.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use quorate_types::{GroupName, Revision};
+use quorate_types::{GroupName, ProposedConfiguration, Revision};
 
 use crate::context::Context;
 use crate::groups::alike::hash_of;
@@ -28,6 +29,22 @@ use crate::state::State;
 pub const GROUP_KEYS_PREFIX: &str = "/quorate/groups/";
 /// What a change of such a key takes beside the holder's configuration.
 const CHANGE_BYTES: u64 = 128;
+
+pub(super) fn texts(configuration: &ProposedConfiguration) -> impl Iterator<Item = &String> {
+    let pairs = (configuration.metadata.iter()).flat_map(|(name, value)| [name, value]);
+    configuration.endpoints.iter().chain(pairs)
+}
+
+/// What [`push_text`] makes of a configuration, with the separators.
+fn written_bytes(configuration: &ProposedConfiguration) -> usize {
+    let escaped = |byte| match byte {
+        b'"' | b'\\' => 2,
+        ..b' ' => 6,
+        _ => 1,
+    };
+    let written = |text: &String| 3 + text.bytes().map(escaped).sum::<usize>();
+    texts(configuration).map(written).sum()
+}
 
 fn push_text(json: &mut String, text: &str) {
     json.push('"');
@@ -187,11 +204,21 @@ impl State {
     /// About the most bytes that one change of each group's key adds. It visits all contenders.
     #[must_use]
     pub fn group_keys_bytes_max(&self) -> u64 {
-        let bytes_max = |group: &Arc<Group>| {
-            let sizes = (group.contenders.values()).map(|it| it.configuration.size_bytes());
-            sizes.max().map_or(0, |it| it as u64 + CHANGE_BYTES)
-        };
-        self.groups.by_id.iter().map(bytes_max).sum()
+        // Most nodes stand in all their groups with one configuration.
+        let mut measured = BTreeMap::new();
+        let mut sum = 0;
+        for group in self.groups.by_id.iter() {
+            let sizes = group.contenders.iter().map(|(session, contender)| {
+                let own = &contender.configuration;
+                let last = (measured.entry(*session)).or_insert_with(|| (own, written_bytes(own)));
+                if last.0 != own {
+                    *last = (own, written_bytes(own));
+                }
+                last.1 as u64
+            });
+            sum += sizes.max().map_or(0, |it| it + CHANGE_BYTES);
+        }
+        sum
     }
 
     /// Writes the keys of all groups that changed, at one key-value revision.

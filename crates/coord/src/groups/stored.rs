@@ -1,17 +1,18 @@
 //! Groups in snapshots: their stored parts, the checks on loading, and what a restore voids.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, ClusterTime, FaultReport, GroupKey, Phase, Predecessor, REASON_BYTES_MAX, Revision,
-    SessionId,
+    Cause, ClusterTime, FaultReport, GroupKey, Phase, Predecessor, ProposedConfiguration,
+    REASON_BYTES_MAX, Revision, SessionId,
 };
 use serde::Deserializer;
 
 use super::alike::Alike;
 use super::depose::REPORTS_KEPT_MAX;
 use super::group::{COOLDOWNS_MAX, Group, GroupBody, HISTORY_MAX, Tenure};
-use super::keys::GROUP_KEYS_PREFIX;
+use super::keys::{GROUP_KEYS_PREFIX, texts};
 use super::map::GroupMap;
 use super::spread::{Balance, Sweep};
 use super::{GroupId, GroupStore};
@@ -45,17 +46,26 @@ impl GroupStore {
     }
 }
 
+fn checksum(configuration: &ProposedConfiguration) -> u32 {
+    (texts(configuration)).fold(0, |sum, it| crc32c::crc32c_append(sum, it.as_bytes()))
+}
+
 /// Reads the groups. Those that are alike share what is equal again.
 pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<GroupMap, D::Error> {
-    fn share<T: PartialEq>(last: &mut Arc<T>, own: &mut Arc<T>) {
-        if last == own {
-            own.clone_from(last);
+    fn share<T: PartialEq>(known: &mut Arc<T>, own: &mut Arc<T>) {
+        if known == own {
+            own.clone_from(known);
         } else {
-            last.clone_from(own);
+            known.clone_from(own);
         }
     }
     let mut spec = Arc::default();
-    let mut configuration = Arc::default();
+    // A node's groups share its configuration, however they alternate with those of other nodes.
+    let mut configurations = BTreeMap::new();
+    let mut share_configuration = |own: &mut Arc<ProposedConfiguration>| {
+        let known = configurations.entry(checksum(own));
+        share(known.or_insert_with(|| Arc::clone(own)), own);
+    };
     let mut alike = Alike::default();
     bounded::read(
         from,
@@ -63,10 +73,10 @@ pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<GroupMap, D::Er
             let mut body = Arc::unwrap_or_clone(group.body);
             share(&mut spec, &mut body.spec);
             for (_, contender) in body.contenders.iter_mut() {
-                share(&mut configuration, &mut contender.configuration);
+                share_configuration(&mut contender.configuration);
             }
             if let Some(tenure) = body.tenure_mut() {
-                share(&mut configuration, &mut tenure.configuration);
+                share_configuration(&mut tenure.configuration);
             }
             body.fit();
             group.body = alike.share(body);

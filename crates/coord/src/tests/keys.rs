@@ -341,3 +341,35 @@ fn transactions_nested_without_end_are_refused_by_the_decoder() {
     let bytes = postcard::to_allocvec(&flat).unwrap();
     assert_eq!(postcard::from_bytes(&bytes), Ok(flat));
 }
+
+#[test]
+fn the_estimate_of_an_election_covers_the_largest_configuration_of_a_standby() {
+    let mut w = World::new();
+    w.create("g", plain());
+    assert_eq!(w.state.group_keys_bytes_max(), 0);
+    let (holder, session) = (w.open("holder"), w.open("standby"));
+    w.contend_at(holder, "g", 1);
+    let mut spec = ContenderSpec::default();
+    spec.configuration.endpoints.push("x\"\n".repeat(3_000));
+    let groups = vec![(group("g"), spec)];
+    done(&w.apply(Command::Contend { session, groups }));
+    let estimate = w.state.group_keys_bytes_max();
+    w.expire(&[holder]);
+    let written = w.state.kv().get(b"/quorate/groups/g").unwrap().value_len() as u64;
+    assert!(written > 27_000 && estimate.abs_diff(written) < 100);
+}
+
+#[test]
+fn groups_share_the_configuration_of_each_node_again_after_a_snapshot() {
+    let mut w = World::new();
+    let sessions = [w.open("a"), w.open("b")];
+    for name in ["g", "h"] {
+        w.create(name, plain());
+        sessions.iter().for_each(|it| w.contend(*it, name));
+    }
+    let stored = w.stored();
+    for session in sessions {
+        let contender = &stored.group(&group("g")).unwrap().contenders[&session.id];
+        assert!(std::sync::Arc::strong_count(&contender.configuration) >= 2);
+    }
+}
