@@ -23,13 +23,16 @@ use crate::publish::Publisher;
 /// After a piece that took this long, dispatching leaves the thread to others for as long.
 const LONG_PIECE: Duration = Duration::from_millis(10);
 
-/// A closed stream's watches are removed this many at a time, since keep-alives wait meanwhile.
-const CLOSED_TOGETHER: usize = 64;
+/// A closed stream's watches are removed for this long at a time, since keep-alives wait meanwhile.
+/// A count would not do: one with a very long key takes milliseconds.
+const CLOSING_TIME: Duration = Duration::from_micros(200);
 
 type Watches = KvWatches<Arc<Notify>>;
 
 pub(crate) struct KvHub {
     watches: Mutex<Watches>,
+    /// Closed streams take turns, so that their pieces do not add up.
+    closing: tokio::sync::Mutex<()>,
     admission: Arc<Admission>,
     publisher: Arc<Publisher>,
     metrics: Arc<Metrics>,
@@ -81,6 +84,7 @@ impl KvHub {
         let revision = publisher.version().state.kv().revision();
         Arc::new(Self {
             watches: Mutex::new(KvWatches::new(revision, KvWatchLimits::default())),
+            closing: tokio::sync::Mutex::default(),
             admission,
             publisher,
             metrics,
@@ -97,6 +101,30 @@ impl KvHub {
         Held {
             watches: self.watches.lock().expect("no holder of this lock panics"),
             metrics: &self.metrics,
+        }
+    }
+
+    /// Removes some of a stream's watches. Returns whether the stream is gone.
+    fn close_in_part(&self, id: KvStreamId) -> bool {
+        let (mut watches, began) = (self.lock(), Instant::now());
+        while !watches.close_in_part(id, 1) {
+            if began.elapsed() > CLOSING_TIME {
+                return false;
+            }
+        }
+        true
+    }
+
+    async fn finish_closing(self: Arc<Self>, id: KvStreamId) {
+        loop {
+            let (_turn, began) = (self.closing.lock().await, Instant::now());
+            if self.close_in_part(id) {
+                return;
+            }
+            match began.elapsed() {
+                time if time > 5 * CLOSING_TIME => tokio::time::sleep(time).await,
+                _ => yield_to_ready().await,
+            }
         }
     }
 
@@ -210,19 +238,14 @@ impl KvStream {
 
 impl Drop for KvStream {
     fn drop(&mut self) {
-        if self.hub.lock().close_in_part(self.id, CLOSED_TOGETHER) {
+        if self.hub.close_in_part(self.id) {
             return;
         }
         // Without a runtime, the server has stopped.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else {
             return;
         };
-        let (hub, id) = (Arc::clone(&self.hub), self.id);
-        runtime.spawn(async move {
-            while !hub.lock().close_in_part(id, CLOSED_TOGETHER) {
-                yield_to_ready().await;
-            }
-        });
+        runtime.spawn(Arc::clone(&self.hub).finish_closing(self.id));
     }
 }
 
