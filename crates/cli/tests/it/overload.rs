@@ -23,9 +23,11 @@ fn a_flood_degrades_the_cluster_until_it_ends_and_the_record_says_so() {
     let cluster = Cluster::start();
     await_mode(&cluster, "normal");
     cluster.run(&["audit", "on"]).ok();
+    cluster.run(&["group", "create", "g"]).ok();
     let mut flood = cluster.quorate(&["bench", "--time", "10m", "flood-txn@400"]);
     let flood = Process::spawn(flood.stdout(Stdio::null()));
     await_mode(&cluster, "degraded");
+    assert!(cluster.run(&["why", "g"]).ok().contains("is degraded"));
     cluster.run(&["overload", "pin", "normal"]).ok();
     assert!(
         cluster

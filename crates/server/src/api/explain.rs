@@ -1,7 +1,9 @@
 //! Explains in words who leads a group and why, and shows the contract's table.
 
 use quorate_coord as coord;
-use quorate_types::{Action, Cause, ClusterTime, GroupName, NodeAdmission, NodeName, Phase};
+use quorate_types::{
+    Action, Cause, ClusterMode, ClusterTime, GroupName, NodeAdmission, NodeName, Phase,
+};
 use quorate_wire::api;
 
 use super::convert;
@@ -116,6 +118,9 @@ pub(super) fn explain(
         ))
     });
     let held = held_handover(state, group);
+    let degraded = (state.overload().mode() == ClusterMode::Degraded).then(|| {
+        "the cluster is degraded, so handovers for priority or spreading wait; see `quorate overload`".to_owned()
+    });
     let set = state.membership(name).map(|membership| {
         let nodes = membership.set.members.iter().map(|it| it.node.as_str());
         let (nodes, acks) = (nodes.collect::<Vec<_>>().join(", "), membership.set.acks);
@@ -138,6 +143,7 @@ pub(super) fn explain(
         pending: pending(group, &found)
             .into_iter()
             .chain(held)
+            .chain(degraded)
             .chain(way_out)
             .chain(set)
             .collect(),
