@@ -41,6 +41,9 @@ const WRITE_BYTES_MIN: u64 = 1 << 10;
 pub const BULK_BYTES: u64 = 16 << 10;
 /// So is one that visits this many keys or groups.
 const BULK_EFFORT: usize = 500;
+/// How many times its size a native request can take once it is decoded: a label of a few bytes
+/// becomes two strings in a map.
+pub const DECODED_COPIES: u64 = 12;
 /// What each group or replica in a node's request costs, in the log and in memory.
 const ITEM_BYTES: u64 = 128;
 
@@ -158,9 +161,15 @@ impl WriteCost {
     #[must_use]
     pub fn of(command: &Command, state: &State) -> Self {
         let mut size = command.size_bytes() as u64;
+        let mut bytes = REQUEST_BYTES
+            + match command {
+                Command::Kv { .. } => size,
+                _ => size * DECODED_COPIES,
+            };
         let (class, units) = match state.command_effort(command, BULK_EFFORT) {
             effort if is_vital(command) => {
                 size += ITEM_BYTES * effort as u64;
+                bytes += ITEM_BYTES * effort as u64;
                 (Class::VitalWrites, size.max(WRITE_BYTES_MIN))
             }
             BULK_EFFORT.. => (Class::BulkWrites, ROUND_TRIPS_MAX * WINDOW_BYTES),
@@ -170,7 +179,6 @@ impl WriteCost {
                 size.max(WRITE_BYTES_MIN * effort.max(1) as u64),
             ),
         };
-        let bytes = size + REQUEST_BYTES;
         Self {
             class,
             cost: Cost { units, bytes },

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use quorate_replica::Refusal;
-use quorate_replica::admission::Class;
+use quorate_replica::admission::{Class, DECODED_COPIES};
 
 use super::{Admission, Counted};
 
@@ -79,7 +79,7 @@ impl Intake {
         }
         let memory = &self.admission.memory;
         let bytes_max = match self.budget {
-            Budget::VitalStreams if memory.is_at_limit() => 0,
+            Budget::VitalStreams if memory.is_at_limit_with(0) => 0,
             Budget::VitalStreams => memory.stream_budget(),
             Budget::VitalRequests | Budget::Other => memory.request_budget(),
         };
@@ -89,9 +89,9 @@ impl Intake {
         }
     }
 
-    /// Refuses to let a buffer grow that is not counted, as the last resort.
-    pub(crate) fn check_buffer(&self) -> Result<(), Refusal> {
-        match self.admission.memory.is_at_limit() {
+    /// Refuses a stream's message, as the last resort, if there is no room to decode it.
+    pub(crate) fn check_decoding(&self, bytes: usize) -> Result<(), Refusal> {
+        match (self.admission.memory).is_at_limit_with(bytes as u64 * (1 + DECODED_COPIES)) {
             true => Err(self.refuse()),
             false => Ok(()),
         }

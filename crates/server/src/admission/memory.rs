@@ -166,8 +166,9 @@ impl Memory {
         }
     }
 
-    pub(super) fn is_at_limit(&self) -> bool {
-        self.percent(self.in_use()) >= LAST_PERCENT
+    /// Whether this many more bytes would bring the server close to being killed.
+    pub(super) fn is_at_limit_with(&self, bytes: u64) -> bool {
+        self.percent(self.in_use() + bytes) >= LAST_PERCENT
     }
 
     /// The byte that tells a peer how full memory is.

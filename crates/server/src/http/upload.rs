@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame, Incoming};
 use quorate_replica::Refusal;
+use quorate_replica::admission::DECODED_COPIES;
 use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tokio::time::Sleep;
 
@@ -101,7 +102,7 @@ impl Upload {
             // It counts only until it is decoded.
             (true, _) => 1,
             // Nodes send long lists of small items, which grow in decoding.
-            (false, true) => 8,
+            (false, true) => DECODED_COPIES as usize,
             // As it arrived, and decoded.
             (false, false) => 2,
         }
@@ -109,18 +110,18 @@ impl Upload {
 
     /// Returns the size of the largest message that this piece completes.
     fn count(&mut self, data: &[u8]) -> Result<usize, Refusal> {
-        let largest_before = self.size.largest();
         let completed = self.size.note(data, self.body.size_hint().lower() as usize);
         let mut bytes = self.size.largest();
         if self.is_stream && bytes >= SMALL_BYTES {
-            // The decoder keeps a buffer for the largest message until the stream ends.
-            if bytes > largest_before {
-                self.intake.update(|it| it.check_buffer())?;
+            bytes = self.size.arriving();
+            // The decoder keeps its buffer until the stream ends, so only the memory in use shows it.
+            let current = bytes.max(completed).min(MESSAGE_BYTES_MAX);
+            if current >= SMALL_BYTES {
+                self.intake.update(|it| it.check_decoding(current))?;
             }
             if completed > 0 && self.deadline.take().is_some() {
                 self.intake.clear();
             }
-            bytes = self.size.arriving();
         }
         if bytes >= SMALL_BYTES {
             if !self.body.is_end_stream() && self.deadline.is_none() {
