@@ -210,7 +210,7 @@ async fn connections_that_send_on_streams_without_reading_are_closed() {
     limited.assert_well().await;
     eventually("the closure is logged", || {
         let log = std::fs::read_to_string(limited.cluster.log_path(0)).unwrap();
-        log.contains("unanswered requests on streams").then_some(())
+        log.contains("waiting requests on streams").then_some(())
     });
 }
 
