@@ -53,7 +53,7 @@ pub(crate) fn left(port: &Port) -> Option<Duration> {
 }
 
 fn refresh(port: &Port) {
-    match port.refresh() {
+    match port.refresh(clock::wall()) {
         Ok(false) => {}
         Ok(true) => tracing::info!(port = port.name, "loaded the changed certificates"),
         Err(error) => {

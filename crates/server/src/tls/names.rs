@@ -55,6 +55,12 @@ pub(super) fn expiry(chain: &[CertificateDer<'_>]) -> Option<WallTime> {
     Some(WallTime(seconds.saturating_mul(1_000)))
 }
 
+/// When the first certificate of a chain becomes valid.
+pub(super) fn valid_from(chain: &[CertificateDer<'_>]) -> Option<WallTime> {
+    let seconds = parse(chain.first()?)?.validity().not_before.timestamp();
+    Some(WallTime(u64::try_from(seconds).ok()?.saturating_mul(1_000)))
+}
+
 fn parse<'a>(der: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
     parse_x509_certificate(der)
         .ok()

@@ -15,14 +15,15 @@ pub(crate) struct Port {
     pub(crate) name: &'static str,
     files: TlsFiles,
     current: ArcSwap<Current>,
-    /// Hash of the files when last read, usable or not.
-    read: Mutex<blake3::Hash>,
+    /// Hash of the files when last read, usable or not. `None` if they have to be read again.
+    read: Mutex<Option<blake3::Hash>>,
 }
 
 struct Current {
     acceptor: TlsAcceptor,
     /// For the peer port only.
     connector: Option<TlsConnector>,
+    valid_from: Option<WallTime>,
     expiry: Option<WallTime>,
     names: Names,
 }
@@ -37,9 +38,18 @@ impl Current {
         Ok(Self {
             acceptor,
             connector: connector.map(TlsConnector::from),
+            valid_from: names::valid_from(&chain),
             expiry: names::expiry(&chain),
             names: Names::of(Some(&chain)),
         })
+    }
+
+    fn check_expiry(&self, files: &TlsFiles, now: WallTime) -> Result<(), TlsError> {
+        let Some(days) = self.expiry.and_then(|at| days_between(at, now)) else {
+            return Ok(());
+        };
+        let path = files.cert.clone();
+        Err(TlsError::Expired { path, days })
     }
 }
 
@@ -50,7 +60,7 @@ impl Port {
     fn open(name: &'static str, files: &TlsFiles) -> Result<Arc<Self>, TlsError> {
         Ok(Arc::new(Self {
             name,
-            read: Mutex::new(hash(files)),
+            read: Mutex::new(Some(hash(files))),
             current: ArcSwap::from_pointee(Current::read(name, files)?),
             files: files.clone(),
         }))
@@ -81,14 +91,24 @@ impl Port {
     ///
     /// # Errors
     /// [`TlsError`]: the new files cannot be used; the previous ones stay in use.
-    pub(crate) fn refresh(&self) -> Result<bool, TlsError> {
-        let now = hash(&self.files);
-        let before = std::mem::replace(&mut *self.read.lock().expect("no holder panics"), now);
-        if now != before {
-            let current = Current::read(self.name, &self.files)?;
-            self.current.store(Arc::new(current));
+    pub(crate) fn refresh(&self, now: WallTime) -> Result<bool, TlsError> {
+        let mut read = self.read.lock().expect("no holder panics");
+        let before = read.replace(hash(&self.files));
+        if *read == before {
+            return Ok(false);
         }
-        Ok(now != before)
+        let current = Current::read(self.name, &self.files)?;
+        current.check_expiry(&self.files, now)?;
+        if current.valid_from.is_some_and(|at| at > now) {
+            // A later round loads it.
+            *read = None;
+            return Err(TlsError::Config {
+                path: self.files.cert.clone(),
+                source: rustls::CertificateError::NotValidYet.into(),
+            });
+        }
+        self.current.store(Arc::new(current));
+        Ok(true)
     }
 }
 
@@ -135,11 +155,8 @@ impl Ports {
     /// The port, and which certificate has expired.
     pub(crate) fn check_expiry(&self, now: WallTime) -> Result<(), (&'static str, TlsError)> {
         for port in self.all() {
-            let days = port.expiry().and_then(|at| days_between(at, now));
-            if let Some(days) = days {
-                let path = port.files.cert.clone();
-                return Err((port.name, TlsError::Expired { path, days }));
-            }
+            let checked = port.current.load().check_expiry(&port.files, now);
+            checked.map_err(|error| (port.name, error))?;
         }
         Ok(())
     }
@@ -149,4 +166,38 @@ impl Ports {
 fn days_between(from: WallTime, to: WallTime) -> Option<u64> {
     const DAY_MS: u64 = 24 * 3_600 * 1_000;
     (to > from).then(|| (to.0 - from.0) / DAY_MS)
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+
+    use super::*;
+
+    #[test]
+    fn a_renewed_certificate_is_loaded_only_while_it_is_valid() {
+        let dir = tempfile::tempdir().unwrap();
+        let files = TlsFiles {
+            cert: dir.path().join("cert"),
+            key: dir.path().join("key"),
+            ca: None,
+        };
+        let start = |year| WallTime(date_time_ymd(year, 1, 1).unix_timestamp() as u64 * 1_000);
+        let issue = |from, until| {
+            let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+            params.not_before = date_time_ymd(from, 1, 1);
+            params.not_after = date_time_ymd(until, 1, 1);
+            std::fs::write(&files.cert, params.self_signed(&key).unwrap().pem()).unwrap();
+            std::fs::write(&files.key, key.serialize_pem()).unwrap();
+        };
+        issue(2020, 2030);
+        let port = Port::open(CLIENT, &files).unwrap();
+        for (from, until) in [(2020, 2021), (2026, 2040)] {
+            issue(from, until);
+            assert!(port.refresh(start(2025)).is_err());
+            assert_eq!(port.expiry(), Some(start(2030)));
+        }
+        assert!(port.refresh(start(2027)).unwrap());
+        assert_eq!(port.expiry(), Some(start(2040)));
+    }
 }
