@@ -7,8 +7,8 @@ use quorate_types::{ReplicaReport, ShardOrder};
 use super::{BULK_BYTES, FLAT_ENTRIES_MAX, ITEM_BYTES};
 use crate::snapshot_pace::txn_entries;
 
-/// A smaller spec or report is never refused: tenures depend on such reports, and operators on such
-/// updates, for example to pause a failover.
+/// Tenures depend on smaller reports, so those are never refused. A smaller spec is refused last,
+/// since operators need such updates, for example to pause a failover.
 const LARGE_BYTES: usize = 1 << 10;
 
 /// What a flood of one kind of command would fill the memory with, in the order of refusal.
@@ -18,7 +18,7 @@ pub enum Growth {
     Data,
     /// Sessions, and what they stand for. Groups need them for a leader.
     Contenders,
-    /// A session's last report, or the answer to it. Elections need them to finish.
+    /// What is refused last: reports, which elections need, small settings, and large log entries.
     Reports,
     /// Nothing. It always passes, since it may be the way out.
     None,
@@ -29,15 +29,13 @@ impl Growth {
     pub(super) fn of(command: &Command, state: &State) -> Self {
         // A session remembers its last answer, which may refuse each item.
         let is_large = |items| command.size_bytes() + items * ITEM_BYTES as usize >= LARGE_BYTES;
+        // It takes memory as a log entry, whatever it does.
+        let is_bulk = command.size_bytes() as u64 >= BULK_BYTES;
         let (growth, applies) = match command {
-            // A large transaction takes memory as a log entry, even if it only deletes.
-            Command::Kv { op, .. } => {
-                let is_large = matches!(op, KvOp::Txn(_)) && op.size_bytes() as u64 >= BULK_BYTES;
-                (
-                    Self::Data,
-                    puts(op) || is_large || txn_entries(op) > FLAT_ENTRIES_MAX,
-                )
-            }
+            Command::Kv { op, .. } => (
+                Self::Data,
+                puts(op) || is_bulk || txn_entries(op) > FLAT_ENTRIES_MAX,
+            ),
             Command::Auth { change, .. } => (Self::Data, adds_rights(change)),
             Command::Access { change } => {
                 (Self::Data, matches!(change, AccessChange::Grant { .. }))
@@ -47,7 +45,10 @@ impl Growth {
                 Self::Data,
                 groups.iter().any(|it| state.group(&it.0).is_none()),
             ),
-            Command::UpdateGroup { spec, .. } => (Self::Data, spec.size_bytes() >= LARGE_BYTES),
+            Command::UpdateGroup { spec, .. } => match spec.size_bytes() {
+                LARGE_BYTES.. => (Self::Data, true),
+                _ => (Self::Reports, true),
+            },
             Command::SteerShards { order } => match order {
                 ShardOrder::Change { spec, .. } => {
                     (Self::Data, spec.group.size_bytes() >= LARGE_BYTES)
@@ -102,9 +103,13 @@ impl Growth {
             | Command::Operations(_)
             | Command::Names(_)
             | Command::Overload(_)
-            | Command::Audit(_) => (Self::None, true),
+            | Command::Audit(_) => (Self::None, false),
         };
-        if applies { growth } else { Self::None }
+        match applies {
+            true => growth,
+            false if is_bulk => Self::Reports,
+            false => Self::None,
+        }
     }
 }
 
@@ -134,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_that_exist_and_small_settings_add_nothing() {
+    fn groups_that_exist_and_small_settings_are_no_data() {
         let (name, mut state) = (GroupName::new("g").unwrap(), State::new());
         let create = Command::CreateGroups {
             groups: vec![(name.clone(), GroupSpec::default())],
@@ -151,7 +156,10 @@ mod tests {
         };
         (state.apply(LogIndex(1), Term(1), &envelope, &mut Vec::new())).unwrap();
         assert_eq!(Growth::of(&create, &state), Growth::None);
-        for (bytes, expected) in [(10, Growth::None), (2_000, Growth::Data)] {
+        let groups = vec![(name.clone(), GroupSpec::default()); 10_000];
+        let repeated = Command::CreateGroups { groups };
+        assert_eq!(Growth::of(&repeated, &state), Growth::Reports);
+        for (bytes, expected) in [(10, Growth::Reports), (2_000, Growth::Data)] {
             let spec = GroupSpec {
                 prefer: vec![("zone".into(), "x".repeat(bytes))],
                 ..GroupSpec::default()
