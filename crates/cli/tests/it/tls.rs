@@ -164,7 +164,7 @@ fn a_running_client_uses_its_renewed_certificate() {
 }
 
 #[test]
-fn the_console_names_a_certificate_that_has_expired() {
+fn the_console_names_a_certificate_that_expires_soon() {
     let mut cluster = crate::harness::Cluster::prepare();
     let servers = Authority::new(cluster.directory(), "servers");
     cluster.flags = servers.flags("peer-tls-", "all", Some(&servers));
@@ -173,13 +173,14 @@ fn the_console_names_a_certificate_that_has_expired() {
     let overview = || crate::harness::get(&cluster.endpoint(0), "/api/v1/overview");
     assert!(!overview().contains("certificate_ends"));
     let mut params = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
-    params.not_after = rcgen::date_time_ymd(2020, 1, 1);
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap();
+    params.not_after = rcgen::date_time_ymd(1970, 1, 4) + now;
     let path = |name| cluster.directory().join(name);
     let key = KeyPair::from_pem(&std::fs::read_to_string(path("all.key")).unwrap()).unwrap();
-    let expired = params.signed_by(&key, &servers.issuer).unwrap();
-    std::fs::write(path("all.pem"), expired.pem()).unwrap();
+    let ending = params.signed_by(&key, &servers.issuer).unwrap();
+    std::fs::write(path("all.pem"), ending.pem()).unwrap();
     eventually("the console names it, also for the others", || {
         let shown = overview();
-        (shown.contains("has expired") && shown.contains("server_warns")).then_some(())
+        (shown.contains("expires in 2 days") && shown.contains("server_warns")).then_some(())
     });
 }
