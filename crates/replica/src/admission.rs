@@ -187,7 +187,8 @@ impl WriteCost {
     }
 }
 
-/// A session has one request under way at a time, so each of its kinds could hold up a report.
+/// All requests on a session's stream are vital: a node sends one at a time, so any that waited
+/// behind ordinary writes would delay its tenure reports.
 fn is_vital(command: &Command) -> bool {
     matches!(
         command,

@@ -35,7 +35,7 @@ pub(super) fn texts(configuration: &ProposedConfiguration) -> impl Iterator<Item
     configuration.endpoints.iter().chain(pairs)
 }
 
-/// What [`push_text`] makes of a configuration, with the separators.
+/// A configuration's size as JSON, with the escapes of [`push_text`], quotes and separators.
 fn written_bytes(configuration: &ProposedConfiguration) -> usize {
     let escaped = |byte| match byte {
         b'"' | b'\\' => 2,

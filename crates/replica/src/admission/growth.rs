@@ -11,7 +11,7 @@ use crate::snapshot_pace::txn_entries;
 /// since operators need such updates, for example to pause a failover.
 const LARGE_BYTES: usize = 1 << 10;
 
-/// What a flood of one kind of command would fill the memory with, in the order of refusal.
+/// What a command adds to the memory in use. As memory fills, the first variant is refused first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Growth {
     /// Keys, leases, groups and the like.
@@ -29,7 +29,7 @@ impl Growth {
     pub(super) fn of(command: &Command, state: &State) -> Self {
         // A session remembers its last answer, which may refuse each item.
         let is_large = |items| command.size_bytes() + items * ITEM_BYTES as usize >= LARGE_BYTES;
-        // It takes memory as a log entry, whatever it does.
+        // A bulk command takes memory as a log entry, even if it adds no data.
         let is_bulk = command.size_bytes() as u64 >= BULK_BYTES;
         let (growth, applies) = match command {
             Command::Kv { op, .. } => (

@@ -20,7 +20,7 @@ use crate::etcd;
 
 /// What a call takes beside its request.
 pub(super) const CALL_BYTES: usize = 8 << 10;
-/// A smaller request fits into that.
+/// A request below this size is covered by [`CALL_BYTES`].
 const SMALL_BYTES: usize = 2 << 10;
 /// A client that stops in the middle of a large request must not keep its memory.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
@@ -73,7 +73,7 @@ pub(super) struct Upload {
     deadline: Option<Pin<Box<Sleep>>>,
     /// Only for a vital call, whose handler is not paced.
     turns: Option<Paced>,
-    /// It waits for its turn.
+    /// A frame that was read, and waits for the pacer's turn.
     held: Option<Piece>,
 }
 
@@ -127,7 +127,7 @@ impl Upload {
             if !self.body.is_end_stream() && self.deadline.is_none() {
                 self.deadline = Some(Box::pin(tokio::time::sleep(UPLOAD_TIMEOUT)));
             }
-            // The handler refuses a larger request, with a better error.
+            // Capped, so that the handler refuses an oversized request and names the size limit.
             let bytes = CALL_BYTES + self.copies() * bytes.min(MESSAGE_BYTES_MAX);
             self.intake.update(|it| it.grow_to(bytes))?;
         }

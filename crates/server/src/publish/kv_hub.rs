@@ -23,8 +23,8 @@ use crate::publish::Publisher;
 /// After a piece that took this long, dispatching leaves the thread to others for as long.
 const LONG_PIECE: Duration = Duration::from_millis(10);
 
-/// A closed stream's watches are removed for this long at a time, since keep-alives wait meanwhile.
-/// A count would not do: one with a very long key takes milliseconds.
+/// The time slice for removing a closed stream's watches, during which keep-alives wait. It is a
+/// time and not a count, because removing one watch on a very long key takes milliseconds.
 const CLOSING_TIME: Duration = Duration::from_micros(200);
 
 type Watches = KvWatches<Arc<Notify>>;
