@@ -10,20 +10,20 @@ mod connection;
 mod convert;
 pub mod etcd;
 mod proof;
+mod request_size;
 mod resolver;
 mod service;
 mod small_buffers;
-mod txn_size;
 
 pub use bytes::WireMessage;
 pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions, TIMEOUT_MAX};
 pub use connection::{PolledLast, Unvectored};
 pub use convert::{error_of, never_sent};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
+pub use request_size::{request_items_max, set_memory_limit};
 pub use resolver::resolve;
 pub use service::{grpc_timeout, refusal, routes};
 pub use small_buffers::{BoundedDecoder, SmallBuffers};
-pub use txn_size::{request_items_max, set_memory_limit};
 
 mod proto {
     #![expect(

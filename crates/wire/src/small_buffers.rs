@@ -1,9 +1,9 @@
-//! The protobuf codec of the etcd API: tonic's, with buffers that start small.
+//! The protobuf codec of both APIs: tonic's, with buffers that start small.
 //!
 //! tonic gives each direction of each call 8 KiB. Most messages need a few hundred bytes, and
 //! thousands of calls and watches are open at a time.
 
-use std::any::TypeId;
+use std::any::{TypeId, type_name};
 use std::marker::PhantomData;
 
 use bytes::Buf;
@@ -13,7 +13,7 @@ use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use crate::etcd::etcdserverpb::TxnRequest;
-use crate::txn_size::{check_entries, request_items_max};
+use crate::request_size::{check_entries, check_lists, request_items_max};
 
 /// Initial size of a buffer. It grows with the message.
 const BUFFER_BYTES: usize = 512;
@@ -42,7 +42,13 @@ impl<T: Message + 'static, U: Message + Default + 'static> Codec for SmallBuffer
     }
 }
 
-/// Refuses a transaction that would take too much memory once it is decoded.
+/// Clients use this codec too, and answers may have longer lists.
+fn is_native_request<U>() -> bool {
+    let name = type_name::<U>();
+    name.contains("::proto::") && (name.ends_with("Request") || name.ends_with("::NodeUp"))
+}
+
+/// Refuses a request that would take too much memory once it is decoded.
 #[derive(Debug)]
 pub struct BoundedDecoder<U>(ProstDecoder<U>);
 
@@ -53,11 +59,26 @@ impl<U: Message + Default + 'static> Decoder for BoundedDecoder<U> {
     fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
         if TypeId::of::<U>() == TypeId::of::<TxnRequest>() {
             check_entries(bytes.chunk(), request_items_max())?;
+        } else if is_native_request::<U>() {
+            check_lists(bytes.chunk())?;
         }
         self.0.decode(bytes)
     }
 
     fn buffer_settings(&self) -> BufferSettings {
         self.0.buffer_settings()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd::etcdserverpb::PutRequest;
+    use crate::proto::{CreateGroupsRequest, NodeDown, NodeUp};
+
+    #[test]
+    fn only_requests_of_the_native_api_have_their_lists_checked() {
+        assert!(is_native_request::<CreateGroupsRequest>() && is_native_request::<NodeUp>());
+        assert!(!is_native_request::<NodeDown>() && !is_native_request::<PutRequest>());
     }
 }

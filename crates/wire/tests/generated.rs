@@ -12,6 +12,7 @@ fn configure(out: &Path) -> Builder {
     tonic_prost_build::configure()
         .out_dir(out)
         .disable_comments(["."])
+        .codec_path("crate::SmallBuffers")
 }
 
 /// Generates the code for all protos in `out`. Needs no `protoc`.
@@ -33,9 +34,7 @@ fn generate(out: &Path) -> Result<(), Box<dyn Error>> {
     // Fields of type `Bytes` are slices of the received frame, or share the state's memory.
     let mut shared = Config::new();
     shared.disable_comments(["."]).bytes(["."]);
-    configure(out)
-        .codec_path("crate::SmallBuffers")
-        .compile_fds_with_config(compiler.file_descriptor_set(), shared)?;
+    configure(out).compile_fds_with_config(compiler.file_descriptor_set(), shared)?;
     Ok(())
 }
 

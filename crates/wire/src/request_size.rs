@@ -1,5 +1,5 @@
-//! Counts a transaction's entries before it is decoded: an empty one takes two bytes on the wire,
-//! and a hundred times as many in memory.
+//! Counts a request's entries before it is decoded: an empty one takes two bytes on the wire, and
+//! a hundred times as many in memory.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -15,6 +15,11 @@ const NESTED: u32 = 4;
 const ITEMS_ASSURED: usize = 65_536;
 /// An item takes about 600 bytes until it is answered, and several requests are under way.
 const MEMORY_PER_ITEM: usize = 8 << 10;
+/// The entries of a native request's lists: of one, and of all. The server checks lower limits.
+const LIST_MAX: usize = 65_536;
+const LISTS_MAX: usize = 8 * LIST_MAX;
+/// A label's two fields are no list.
+const PAIR: usize = 2;
 
 /// Generated services give their decoders no context, and the limit is the whole process's.
 static MEMORY_BYTES: AtomicUsize = AtomicUsize::new(0);
@@ -66,6 +71,24 @@ pub(crate) fn check_entries(txn: &[u8], items_max: usize) -> Result<(), Status> 
     Ok(())
 }
 
+/// Needs no schema: a text that happens to look like a message only counts more.
+pub(crate) fn check_lists(request: &[u8]) -> Result<(), Status> {
+    let mut items = 0;
+    let mut pending = Vec::from_iter((request.len() > LIST_MAX).then_some(request));
+    while let Some(message) = pending.pop() {
+        for (count, (_, field)) in fields(message).enumerate() {
+            items += usize::from(count >= PAIR);
+            if count >= LIST_MAX + PAIR || items > LISTS_MAX {
+                return Err(Status::invalid_argument(format!(
+                    "a request may have {LIST_MAX} entries in a list, and {LISTS_MAX} in all: send it in parts"
+                )));
+            }
+            pending.extend((field.len() > 2 * PAIR).then_some(field));
+        }
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use prost::Message;
@@ -74,6 +97,28 @@ mod tests {
     use super::*;
     use crate::etcd::etcdserverpb::request_op::Request;
     use crate::etcd::etcdserverpb::{RequestOp, TxnRequest};
+
+    #[test]
+    fn native_lists_count_by_themselves_and_together() {
+        use crate::proto::{OperationPlan, OperationStage};
+        for (stages, steps, fits) in [
+            (1, LIST_MAX, true),
+            (1, 2 * LIST_MAX, false),
+            (2 * LIST_MAX, 0, false),
+            (50, 10_000, true),
+            (60, 10_000, false),
+        ] {
+            let stage = OperationStage {
+                steps: vec![Default::default(); steps],
+                ..OperationStage::default()
+            };
+            let plan = OperationPlan {
+                stages: vec![stage; stages],
+                ..OperationPlan::default()
+            };
+            assert_eq!(check_lists(&plan.encode_to_vec()).is_ok(), fits);
+        }
+    }
 
     #[test]
     fn nested_transactions_count_by_themselves_and_together() {
