@@ -15,10 +15,10 @@ use quorate_replica::{AppliedEntry, Feed, FeedLimits, Next, Place, Published};
 use quorate_types::{
     ClusterTime, DirectiveSeq, GroupKey, LogIndex, Revision, SessionKey, WallTime,
 };
-use quorate_wire::api::{GroupState, NodeDown, SessionDown};
+use quorate_wire::api::{NodeDown, SessionDown};
 use tokio::sync::{Notify, watch};
 
-use crate::api::deltas::{self, Delta};
+use crate::api::deltas::{self, Delta, Source};
 
 pub(crate) mod kv_hub;
 pub(crate) mod node_hub;
@@ -79,8 +79,8 @@ pub(crate) struct Batch {
     events: usize,
     /// Users or roles changed, so every stream must check its caller again.
     changes_rights: bool,
-    /// The states of the deleted groups, from before this batch.
-    deleted: HashMap<GroupKey, GroupState>,
+    /// The deleted groups, from before this batch.
+    deleted: HashMap<GroupKey, Source>,
     sessions: OnceLock<BySession>,
     deltas: OnceLock<Vec<Delta>>,
 }
@@ -363,7 +363,7 @@ fn by_session(applied: &[AppliedEntry]) -> BySession {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use quorate_types::{Cause, SessionId, Term, TraceId};
 
     use super::*;
@@ -382,7 +382,7 @@ mod tests {
         }
     }
 
-    pub(super) fn applied(index: u64, events: Vec<Event>) -> Published {
+    pub(crate) fn applied(index: u64, events: Vec<Event>) -> Published {
         let mut state = State::new();
         state.note_applied(LogIndex(index), Term(1));
         let entry = AppliedEntry {

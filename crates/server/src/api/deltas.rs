@@ -1,26 +1,63 @@
 //! The changes that watchers are told about a batch, computed once for all of them on first use.
+//! They share configurations with the state, and a watcher copies only what it sends.
 
 use std::collections::HashMap;
 
-use quorate_coord::{Event, State};
+use quorate_coord::{Event, Group, State, TenureOf};
 use quorate_replica::AppliedEntry;
-use quorate_types::{GroupKey, Revision};
-use quorate_wire::api::GroupState;
+use quorate_types::{Cause, GroupKey, GroupName, Phase, Revision};
+use quorate_wire::api::{GroupState, WatchItem};
 
 use super::convert;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Delta {
-    pub(crate) revision: Revision,
-    pub(crate) group: GroupState,
-    pub(crate) deleted: bool,
+/// Where a group's state comes from.
+#[derive(Clone)]
+pub(crate) enum Source {
+    Created(GroupKey),
+    Transition(Phase, Cause, TenureOf),
+    /// The version before the batch.
+    Before(Group),
 }
 
-/// The states of the groups that a batch deletes, from before the batch.
+pub(crate) struct Delta {
+    revision: Revision,
+    source: Source,
+    deleted: bool,
+}
+
+impl Delta {
+    pub(crate) fn name(&self) -> &GroupName {
+        match &self.source {
+            Source::Created(key) => &key.name,
+            Source::Transition(_, _, tenure) => &tenure.key.group,
+            Source::Before(group) => &group.key.name,
+        }
+    }
+
+    fn state(&self) -> GroupState {
+        match &self.source {
+            Source::Created(key) => convert::group_state_new(key),
+            Source::Transition(to, cause, tenure) => {
+                convert::group_state_after(*to, *cause, tenure)
+            }
+            Source::Before(group) => convert::group_state(group),
+        }
+    }
+
+    pub(crate) fn to_item(&self) -> WatchItem {
+        WatchItem::Delta {
+            revision: self.revision,
+            group: self.state(),
+            deleted: self.deleted,
+        }
+    }
+}
+
+/// The groups that a batch deletes, from before the batch.
 pub(crate) fn before_deletion(
     applied: &[AppliedEntry],
     before: &State,
-) -> HashMap<GroupKey, GroupState> {
+) -> HashMap<GroupKey, Source> {
     let deleted = applied
         .iter()
         .flat_map(|entry| &entry.events)
@@ -31,18 +68,18 @@ pub(crate) fn before_deletion(
     deleted
         .filter_map(|key| {
             let group = before.group(&key.name).filter(|group| group.key == *key)?;
-            Some((key.clone(), convert::group_state(group)))
+            Some((key.clone(), Source::Before(group.clone())))
         })
         .collect()
 }
 
 /// The deltas of a batch, in order.
-pub(crate) fn of(applied: &[AppliedEntry], mut last: HashMap<GroupKey, GroupState>) -> Vec<Delta> {
+pub(crate) fn of(applied: &[AppliedEntry], mut last: HashMap<GroupKey, Source>) -> Vec<Delta> {
     let mut deltas = Vec::new();
     for entry in applied {
         for event in &entry.events {
-            let (key, group, deleted) = match event {
-                Event::GroupCreated { group } => (group, convert::group_state_new(group), false),
+            let (key, source, deleted) = match event {
+                Event::GroupCreated { group } => (group, Source::Created(group.clone()), false),
                 Event::Transition {
                     group,
                     to,
@@ -51,23 +88,22 @@ pub(crate) fn of(applied: &[AppliedEntry], mut last: HashMap<GroupKey, GroupStat
                     ..
                 } => (
                     group,
-                    convert::group_state_after(*to, *cause, tenure),
+                    Source::Transition(*to, *cause, tenure.clone()),
                     false,
                 ),
                 Event::GroupDeleted { group } => {
-                    let was = last
-                        .remove(group)
-                        .unwrap_or_else(|| convert::group_state_new(group));
+                    let was =
+                        (last.remove(group)).unwrap_or_else(|| Source::Created(group.clone()));
                     (group, was, true)
                 }
                 _ => continue,
             };
-            if !deleted && last.contains_key(key) {
-                last.insert(key.clone(), group.clone());
+            if let Some(known) = last.get_mut(key) {
+                *known = source.clone();
             }
             deltas.push(Delta {
                 revision: entry.revision,
-                group,
+                source,
                 deleted,
             });
         }

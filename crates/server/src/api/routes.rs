@@ -11,6 +11,7 @@ use quorate_types::{Action, GroupName, Revision};
 use quorate_wire::api::{ApiError, ApiStream, Caller, Freshness, RouteUpdate, WatchRoutes};
 use tokio::sync::mpsc;
 
+use super::deltas::Delta;
 use super::pinned::Pinned;
 use super::pulled::pulled;
 use super::watch::OpenStream;
@@ -92,7 +93,7 @@ async fn watch(
             }
             batch = api.publisher.next(&mut place) => match batch {
                 Some(batch) => {
-                    let names = batch.deltas().iter().map(|delta| &delta.group.name);
+                    let names = batch.deltas().iter().map(Delta::name);
                     elected.extend(names.filter(|it| it.as_str().starts_with(set.as_str())).cloned());
                 }
                 None => (known, place) = (Revision::ZERO, api.publisher.subscribe().1),

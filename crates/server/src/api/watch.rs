@@ -8,13 +8,14 @@ use quorate_types::{Action, LogIndex, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, WatchGroups, WatchItem};
 use tokio::sync::mpsc;
 
+use super::deltas::Delta;
 use super::pinned::Pinned;
 use super::pulled::pulled;
 use super::{ApiState, REACH_TIMEOUT, convert};
 use crate::access::StandingRight;
 use crate::contact::{NO_LEADER_TIME, WATCH_LAG_MAX};
 use crate::metrics::Metrics;
-use crate::publish::Version;
+use crate::publish::{Batch, Version};
 
 /// Maximum number of groups in one piece of a snapshot. Configurations may be large, and pieces
 /// must stay well below the largest message.
@@ -113,23 +114,31 @@ async fn watch(
             };
             let Some(batch) = next else { break };
             right.check(&api.publisher.version().state)?;
-            for delta in batch.deltas() {
-                if delta.group.name.as_str().starts_with(prefix) {
-                    let item = WatchItem::Delta {
-                        revision: delta.revision,
-                        group: delta.group.clone(),
-                        deleted: delta.deleted,
-                    };
-                    send(sender, item).await;
-                }
+            let revision = batch.revision();
+            if send_deltas(batch, prefix, sender).await.is_none() {
+                break;
             }
-            delivered = delivered.max(batch.revision());
+            delivered = delivered.max(revision);
         }
         api.metrics.watch_resyncs.increment(1);
         let reason =
             "the watcher fell too far behind, or this server installed a snapshot".to_owned();
         send(sender, WatchItem::Resync { reason }).await;
     }
+}
+
+/// `None` if the ring has dropped the batch meanwhile. A watcher that does not read must not keep it.
+async fn send_deltas(mut batch: Arc<Batch>, prefix: &str, sender: &Sender) -> Option<()> {
+    let (weak, mut next) = (Arc::downgrade(&batch), 0);
+    let is_watched = |delta: &Delta| delta.name().as_str().starts_with(prefix);
+    while let Some(skipped) = batch.deltas()[next..].iter().position(is_watched) {
+        let item = batch.deltas()[next + skipped].to_item();
+        next += skipped + 1;
+        drop(batch);
+        send(sender, item).await;
+        batch = weak.upgrade()?;
+    }
+    Some(())
 }
 
 async fn snapshot(
@@ -157,4 +166,37 @@ async fn snapshot(
     drop(version);
     send(sender, WatchItem::SnapshotEnd { revision }).await;
     Ok(revision)
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use quorate_coord::{Event, State};
+    use quorate_types::{GroupKey, GroupName};
+
+    use super::*;
+    use crate::publish::Publisher;
+    use crate::publish::tests::applied;
+
+    #[tokio::test]
+    async fn a_watcher_that_does_not_read_keeps_no_batch() {
+        let created = |name| Event::GroupCreated {
+            group: GroupKey {
+                name: GroupName::new(name).unwrap(),
+                created: Revision(1),
+            },
+        };
+        let publisher = Publisher::new(State::new(), None);
+        let (_, mut place) = publisher.subscribe();
+        publisher.publish(applied(1, ["b", "a1", "a2", "a3"].map(created).into()));
+        let batch = publisher.next(&mut place).await.unwrap();
+        let (weak, (sender, mut items)) = (Arc::downgrade(&batch), mpsc::channel(1));
+        let mut sending = Box::pin(send_deltas(batch, "a", &sender));
+        assert_eq!((&mut sending).now_or_never(), None);
+        drop(publisher);
+        assert!(weak.upgrade().is_none());
+        let first = items.recv().await.unwrap().unwrap();
+        assert!(matches!(first, WatchItem::Delta { group, .. } if group.name.as_str() == "a1"));
+        assert_eq!(sending.await, None);
+    }
 }
