@@ -13,7 +13,7 @@ use crate::{
     Consensus, Entry, LogPosition, Message, Output, Payload, Rename, Role, RoundId, SnapshotMeta,
 };
 
-/// Most bytes of the entries kept behind a snapshot. In memory they can take several times as much.
+/// Most bytes of the entries kept behind a snapshot.
 const RETAINED_BYTES_MAX: usize = 8 << 20;
 
 /// A piece of a snapshot file.

@@ -8,6 +8,10 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::kv::{AuthError, KvError, KvOpReply};
+use crate::state::State;
+
+/// How much of a label a refusal repeats.
+const EXCERPT_BYTES: usize = 100;
 
 /// A command's outcome. Kept for retries, so it stays small.
 pub type Outcome = Result<Reply, Rejection>;
@@ -362,6 +366,17 @@ pub(crate) fn adapt_outcome(outcome: &mut Outcome, level: FeatureLevel) {
             refused.iter_mut().for_each(|(_, it)| it.adapt_to(level));
         }
         Ok(_) => {}
+    }
+}
+
+impl State {
+    /// The start of a stored text, for a refusal. One small command can cause thousands of those,
+    /// and they are remembered.
+    pub(crate) fn excerpt(&self, text: &str) -> String {
+        if text.len() <= EXCERPT_BYTES || !self.has_planners() {
+            return text.to_owned();
+        }
+        format!("{}...", &text[..text.floor_char_boundary(EXCERPT_BYTES)])
     }
 }
 

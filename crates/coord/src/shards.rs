@@ -186,7 +186,7 @@ pub struct ShardAssignments {
 /// - `moving` has the shards for which [`Shard::is_moving`] holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ShardStore {
-    sets: BTreeMap<GroupName, ShardSet>,
+    sets: BTreeMap<GroupName, Arc<ShardSet>>,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     shards: OrdMap<GroupId, Arc<Shard>>,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
@@ -280,7 +280,7 @@ impl ShardStore {
             Arc::make_mut(&mut host).away_since = Some(now);
             store.hosts.insert(node, host);
         }
-        for set in store.sets.values_mut() {
+        for set in store.sets.values_mut().map(Arc::make_mut) {
             if !has_planners {
                 set.plan_by(now.plus_ms(set.spec.away_max_ms));
             }
@@ -308,7 +308,12 @@ fn cannot(name: &GroupName, why: Message) -> Rejection {
 impl State {
     /// The sets of shards.
     pub fn shard_sets(&self) -> impl Iterator<Item = (&GroupName, &ShardSet)> {
-        self.shards.sets.iter()
+        (self.shards.sets.iter()).map(|(name, set)| (name, set.as_ref()))
+    }
+
+    fn set_mut(&mut self, name: &GroupName) -> Option<&mut ShardSet> {
+        let sets = &mut Arc::make_mut(&mut self.shards).sets;
+        sets.get_mut(name).map(Arc::make_mut)
     }
 
     /// All shards, each with its group's name, in order of creation.

@@ -2,6 +2,7 @@
 
 mod access;
 mod approvals;
+mod copies;
 mod deposing;
 mod effort;
 mod elections;

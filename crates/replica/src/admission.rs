@@ -41,9 +41,6 @@ const WRITE_BYTES_MIN: u64 = 1 << 10;
 pub const BULK_BYTES: u64 = 16 << 10;
 /// So is one that visits this many keys or groups.
 const BULK_EFFORT: usize = 500;
-/// How many times its size a native request can take once it is decoded: a label of a few bytes
-/// becomes two strings in a map.
-pub const DECODED_COPIES: u64 = 12;
 /// What each group or replica in a node's request costs, in the log and in memory.
 const ITEM_BYTES: u64 = 128;
 
@@ -160,11 +157,14 @@ impl WriteCost {
     /// Estimates it from the state that this server has applied.
     #[must_use]
     pub fn of(command: &Command, state: &State) -> Self {
-        let mut size = command.size_bytes() as u64;
+        let copies = state.copied_bytes(command) as u64;
+        let mut size = command.size_bytes() as u64 + copies;
+        let growth = Growth::of(command, size, state);
         let mut bytes = REQUEST_BYTES
             + match command {
+                // The client port has counted a transaction's entries.
                 Command::Kv { .. } => size,
-                _ => size * DECODED_COPIES,
+                _ => command.heap_bytes() as u64 + copies,
             };
         let (class, units) = match state.command_effort(command, BULK_EFFORT) {
             effort if is_vital(command) => {
@@ -182,7 +182,7 @@ impl WriteCost {
         Self {
             class,
             cost: Cost { units, bytes },
-            growth: Growth::of(command, state),
+            growth,
         }
     }
 }

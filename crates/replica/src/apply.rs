@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_consensus::{Body, Entry, LogPosition, Output as Order, SnapshotMeta};
 use quorate_coord::{Command, Envelope, Event, Outcome, RequestKey, State};
-use quorate_types::{ClusterTime, LogIndex, Time, TraceId, WallTime};
+use quorate_types::{ClusterTime, LogIndex, Payload as _, Time, TraceId, WallTime};
 
 use crate::call::{Refusal, Response};
 use crate::large::Ahead;
@@ -14,7 +14,7 @@ use crate::pending::Origin;
 use crate::record::apply_configuration;
 use crate::replica::Replica;
 use crate::revocation::Revocations;
-use crate::snapshot_pace::{self, SnapshotPace, entry_bytes};
+use crate::snapshot_pace::{self, SnapshotPace};
 use crate::witness::bare;
 
 /// How far this replica has applied, published and saved entries.
@@ -195,7 +195,7 @@ impl Replica {
     ) {
         let trace = match &entry.body {
             Body::Command(envelope) => {
-                self.applied.pace.applied(entry_bytes(envelope), now);
+                self.applied.pace.applied(envelope.size_bytes() as u64, now);
                 if envelope.wall > WallTime::default() {
                     self.applied.clocks = Some((envelope.cluster_time, envelope.wall));
                 }
@@ -291,7 +291,7 @@ impl Replica {
         if counted < through {
             for entry in self.consensus.entries(counted.next(), through) {
                 if let Body::Command(envelope) = &entry.body {
-                    self.applied.pace.applied(entry_bytes(envelope), now);
+                    self.applied.pace.applied(envelope.size_bytes() as u64, now);
                 }
             }
             self.applied.counted = through;

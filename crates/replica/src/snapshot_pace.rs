@@ -3,9 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_coord::kv::KvOp;
-use quorate_coord::{Command, Envelope, State};
-use quorate_types::{Payload as _, Time};
+use quorate_coord::State;
+use quorate_types::Time;
 
 /// A log of this size is reason enough for a snapshot, unless the state is large.
 const LOG_BYTES: u64 = 32 << 20;
@@ -18,26 +17,6 @@ const CATCH_UP: Duration = Duration::from_secs(3);
 pub(crate) const DEFERRAL_FACTOR: u64 = 3;
 /// A session's part of the state.
 const SESSION_BYTES: u64 = 128;
-/// What a transaction's comparison or operation takes in memory, beyond its encoded size.
-const TXN_ENTRY_BYTES: usize = 200;
-
-/// Roughly the memory that a command takes in the log.
-pub(crate) fn entry_bytes(envelope: &Envelope) -> u64 {
-    let entries = match &envelope.command {
-        Command::Kv { op, .. } => txn_entries(op),
-        _ => 0,
-    };
-    (envelope.size_bytes() + entries * TXN_ENTRY_BYTES) as u64
-}
-
-/// Comparisons and operations, with the nested ones.
-pub(crate) fn txn_entries(op: &KvOp) -> usize {
-    let KvOp::Txn(txn) = op else {
-        return 0;
-    };
-    let ops = txn.success.iter().chain(&txn.failure);
-    txn.compare.len() + ops.map(|it| 1 + txn_entries(it)).sum::<usize>()
-}
 
 /// Roughly the size of a state. Each group has a key, so the key space stands for the groups.
 pub(crate) fn size_bytes(state: &State) -> u64 {

@@ -4,6 +4,7 @@
 //! more than the wait.
 
 pub(crate) mod backlog;
+pub(crate) mod cgroup;
 mod fullness;
 mod intake;
 mod lag;
@@ -29,7 +30,7 @@ use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use self::backlog::BACKLOG;
-pub(crate) use self::intake::{Budget, Intake};
+pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake};
 use self::memory::{Memory, Pressure};
 use crate::clock;
 use crate::metrics::Metrics;
@@ -243,6 +244,11 @@ impl Admission {
         })
     }
 
+    /// The most that [`State::copied_bytes`] may be for a command.
+    pub(crate) fn copy_budget(&self) -> usize {
+        self.memory.copy_budget()
+    }
+
     /// Waits until a command may go to the log. Keep the seat until it is applied.
     pub(crate) async fn admit_write(
         &self,
@@ -255,7 +261,7 @@ impl Admission {
     ) -> Result<Seat, Refusal> {
         let is_large =
             class == Class::BulkWrites || class == Class::VitalWrites && cost.units >= BULK_BYTES;
-        let check_room = || match self.memory.lacks_room(growth, is_large) {
+        let check_room = || match self.memory.lacks_room(growth, is_large, cost.bytes) {
             true => Err(self.refuse(class)),
             false => Ok(()),
         };

@@ -14,7 +14,8 @@ use tokio::runtime::Runtime;
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::admission::Admission;
-use crate::admission::memory::{self, Memory};
+use crate::admission::cgroup::cgroup_limit;
+use crate::admission::memory::Memory;
 use crate::api::{ApiState, Calls, TlsPorts, ttl_ms_min_safe};
 use crate::config::{ConfigError, ServerConfig};
 use crate::contact::{self, Contact};
@@ -275,7 +276,7 @@ fn start(
     let traces = Arc::new(Traces::from_environment(&config.name));
     let history = Arc::new(History::load(config));
     let inbox = Arc::new(Inbox::new());
-    let memory = Arc::new(Memory::with_limit(memory::cgroup_limit()));
+    let memory = Arc::new(Memory::with_limit(cgroup_limit()));
     let peers = Arc::new(Peers::new(Arc::clone(&memory)));
     let publisher = Arc::new(Publisher::new(state.clone(), clocks(&consensus, &state)));
     let levels = Arc::new(Levels::new(state.feature_level(), config.feature_level_max));

@@ -366,6 +366,8 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::RateLimits => "the users with a rate limit",
         Quantity::TailTextSize => "the length of a tail's path or problem in bytes",
         Quantity::OpenDivergences => "the number of open divergences",
+        Quantity::ReplicaEndpoints => "the number of a replica's endpoints",
+        Quantity::ReplicaEndpointsSize => "the size in bytes of a replica's endpoints",
         Quantity::ApprovedCommandsSize => {
             "the size in bytes of the different commands that approvers must see (split the plan)"
         }

@@ -317,6 +317,8 @@ fn quantity(quantity: Quantity) -> &'static str {
         | Quantity::TailTextSize
         | Quantity::OpenDivergences
         | Quantity::ApprovedCommandsSize
+        | Quantity::ReplicaEndpoints
+        | Quantity::ReplicaEndpointsSize
         | Quantity::Stages
         | Quantity::TitleSize
         | Quantity::StageNameSize

@@ -538,4 +538,6 @@ pub enum Quantity {
     TailTextSize,
     OpenDivergences,
     ApprovedCommandsSize,
+    ReplicaEndpoints,
+    ReplicaEndpointsSize,
 }

@@ -5,6 +5,7 @@
 
 mod access;
 mod divergence;
+mod heap;
 mod mode;
 mod name;
 mod number;
@@ -21,6 +22,7 @@ pub use access::{AccessGrant, AccessRole, Action, ApprovalRule};
 pub use divergence::{
     Divergence, DivergenceOrder, TAIL_TEXT_BYTES_MAX, TailRange, TailReport, TailState, WriteCounts,
 };
+pub use heap::heap_bytes;
 pub use mode::ClusterMode;
 pub use name::{GroupName, NAME_BYTES_MAX, NameError, NodeName, Principal};
 pub use number::{

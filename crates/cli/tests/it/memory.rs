@@ -11,6 +11,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use prost::Message;
 use quorate_client::{Client, ClientOptions};
+use quorate_types::{GroupName, GroupSpec, ShardSpec};
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb};
 use rustix::process::Signal;
 
@@ -184,6 +185,41 @@ async fn roles_count_as_data() {
         }
     }
     panic!("no role was refused");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spec_whose_copies_do_not_fit_is_refused_for_good() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let spec = ShardSpec {
+        group: GroupSpec {
+            require: [("zone".to_owned(), "x".repeat(60_000))].into(),
+            ..GroupSpec::default()
+        },
+        ..ShardSpec::default()
+    };
+    let (client, set) = (&limited.client, GroupName::new("s").unwrap());
+    let refused = client.create_shards(&set, 10_000, spec.clone()).await;
+    let message = refused.unwrap_err().to_string();
+    assert!(message.contains("memory allows 25 MiB"), "{message}");
+    client.create_shards(&set, 100, spec).await.unwrap();
+    limited.assert_well().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_native_list_of_empty_entries_is_refused_before_it_is_decoded() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let groups = [0x12, 0].repeat(2_000_000);
+    let length = u32::try_from(groups.len()).unwrap().to_be_bytes();
+    let head = limited.head("quorate.v1.Quorate/CreateGroups");
+    let (response, mut up) = limited.connect().await.send_request(head, false).unwrap();
+    (up.send_data([&[0], &length[..], &groups].concat().into(), true)).unwrap();
+    let status = tonic::Status::from_header_map(response.await.unwrap().headers()).unwrap();
+    assert!(status.message().contains("send it in parts"), "{status}");
+    limited.assert_well().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

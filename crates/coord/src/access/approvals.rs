@@ -140,7 +140,7 @@ pub enum Decision {
 pub(crate) struct ApprovalStore {
     rules: BTreeMap<Action, ApprovalRule>,
     last: ChangeNumber,
-    waiting: BTreeMap<ChangeNumber, WaitingChange>,
+    waiting: BTreeMap<ChangeNumber, Arc<WaitingChange>>,
     /// The oldest first.
     overrides: Vec<Override>,
 }
@@ -161,7 +161,9 @@ impl ApprovalStore {
     /// that a new user of that name gets none.
     pub(crate) fn forget_user(&mut self, name: &str) {
         self.waiting.retain(|_, waiting| {
-            waiting.approved_by.retain(|it| it.as_str() != name);
+            if waiting.approved_by.iter().any(|it| it.as_str() == name) {
+                (Arc::make_mut(waiting).approved_by).retain(|it| it.as_str() != name);
+            }
             let changed = waiting.change.command().and_then(Command::changed_user);
             waiting.by.as_str() != name && changed != Some(name)
         });
@@ -223,7 +225,7 @@ impl State {
         let waiting = self.access.approvals.waiting.iter();
         waiting
             .filter(move |(_, change)| change.until > now)
-            .map(|(number, change)| (*number, change))
+            .map(|(number, change)| (*number, change.as_ref()))
     }
 
     /// The last changes that were made without the approvals that they needed, the oldest first.
@@ -345,7 +347,7 @@ impl State {
                 rule,
                 approved_by: BTreeSet::new(),
             };
-            store.waiting.insert(store.last, waiting);
+            store.waiting.insert(store.last, Arc::new(waiting));
             let bases = Arc::make_mut(&mut self.access.bases);
             bases.retain(|number, _| store.waiting.contains_key(number));
             bases.extend(basis.map(|it| (store.last, it)));
@@ -414,6 +416,7 @@ impl State {
         let mut waiting = waiting
             .filter(|it| !self.has_lapsed(number, it, envelope.wall))
             .ok_or(Rejection::UnknownChange { change: number })?
+            .as_ref()
             .clone();
         match decision {
             Decision::Approve => {
@@ -436,7 +439,7 @@ impl State {
                     return self.make(cx, term, envelope, number, waiting, decision);
                 }
                 let store = Arc::make_mut(&mut self.access.approvals);
-                store.waiting.insert(number, waiting);
+                store.waiting.insert(number, Arc::new(waiting));
                 cx.changed = true;
                 Ok(Reply::Decided {
                     revision: Revision::ZERO,

@@ -1,6 +1,6 @@
-//! Approximate encoded sizes of commands, for flow control and for the limit on specs.
+//! Approximate sizes of commands: encoded, for admission and limits, and in memory, for the log.
 
-use quorate_types::{NAME_BYTES_MAX, Payload, StepResult};
+use quorate_types::{Payload, StepResult, heap_bytes};
 
 use crate::operations::command::{offer_bytes, plan_bytes};
 
@@ -13,6 +13,8 @@ use crate::sessions::spec::NodeSpec;
 
 /// Upper bound of the encoded size of a record's numbers and tags.
 const FIXED_BYTES: usize = 64;
+/// What a transaction's comparison or operation takes in memory, beyond its encoded size.
+const TXN_ENTRY_BYTES: usize = 200;
 
 impl NodeSpec {
     /// Its approximate encoded size in bytes.
@@ -25,6 +27,16 @@ impl NodeSpec {
 }
 
 impl KvOp {
+    /// A transaction's comparisons and operations, with the nested ones.
+    #[must_use]
+    pub fn txn_entries(&self) -> usize {
+        let KvOp::Txn(txn) = self else {
+            return 0;
+        };
+        let ops = txn.success.iter().chain(&txn.failure);
+        txn.compare.len() + ops.map(|it| 1 + it.txn_entries()).sum::<usize>()
+    }
+
     /// Its approximate encoded size in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
@@ -89,6 +101,15 @@ fn caller_bytes(caller: Option<&KvCaller>) -> usize {
 }
 
 impl Command {
+    /// About the memory that it takes.
+    #[must_use]
+    pub fn heap_bytes(&self) -> usize {
+        match self {
+            Command::Kv { op, .. } => self.size_bytes() + op.txn_entries() * TXN_ENTRY_BYTES,
+            _ => heap_bytes(self),
+        }
+    }
+
     /// Its approximate encoded size in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
@@ -160,8 +181,8 @@ impl Command {
                 StepResult::Done => 0,
                 StepResult::Failed(said) | StepResult::Running(said) => said.len(),
             },
-            Command::CreateShards { set, spec, .. } => set.as_str().len() + spec.group.size_bytes(),
-            Command::SteerShards { .. } => 3 * NAME_BYTES_MAX,
+            Command::CreateShards { set, spec, .. } => set.as_str().len() + heap_bytes(spec),
+            Command::SteerShards { order } => heap_bytes(order),
             Command::HostShards { set, loads, .. } => {
                 let loads = loads.iter().map(|(shard, _)| shard.as_str().len() + 6);
                 set.as_str().len() + loads.sum::<usize>()
@@ -189,6 +210,6 @@ impl Command {
 
 impl Payload for Envelope {
     fn size_bytes(&self) -> usize {
-        2 * FIXED_BYTES + self.principal.as_str().len() + self.command.size_bytes()
+        2 * FIXED_BYTES + self.principal.as_str().len() + self.command.heap_bytes()
     }
 }

@@ -14,6 +14,9 @@ use quorate_types::{
 pub const DEADLINE_MS_MAX: u64 = 86_400_000;
 /// Most preferred labels of a group.
 pub const PREFER_MAX: usize = 32;
+/// Most endpoints of a member of a replica set, and their bytes together.
+const ENDPOINTS_MAX: usize = 8;
+const ENDPOINTS_BYTES_MAX: usize = 600;
 
 fn wide(number: impl TryInto<u64>) -> u64 {
     number.try_into().unwrap_or(u64::MAX)
@@ -143,4 +146,11 @@ pub(crate) fn reason(reason: &str) -> Result<(), Rejection> {
 pub(crate) fn contender(spec: &ContenderSpec) -> Result<(), Rejection> {
     let bytes = spec.size_bytes();
     spec_bytes(Quantity::ConfigurationSize, bytes)
+}
+
+/// Each change of a shard copies its leader's endpoints for all replicas.
+pub(crate) fn replica_endpoints(endpoints: &[String]) -> Result<(), Rejection> {
+    at_most(Quantity::ReplicaEndpoints, endpoints.len(), ENDPOINTS_MAX)?;
+    let bytes = endpoints.iter().map(String::len).sum();
+    at_most(Quantity::ReplicaEndpointsSize, bytes, ENDPOINTS_BYTES_MAX)
 }

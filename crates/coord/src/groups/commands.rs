@@ -231,8 +231,8 @@ impl State {
         let filed = self.node(node).expect("a live session's node is filed");
         if let Some((key, value)) = missing_label(group, filed) {
             let why = Message::LacksLabel {
-                key: key.clone(),
-                value: value.clone(),
+                key: self.excerpt(key),
+                value: self.excerpt(value),
             }
             .into();
             return Err(Rejection::NotEligible {
@@ -247,6 +247,9 @@ impl State {
                 node: node.clone(),
                 why: Message::NotAHost.into(),
             });
+        }
+        if self.has_replica_set(id) {
+            validate::replica_endpoints(&candidacy.configuration.endpoints)?;
         }
         let before = group.contenders.get(&key.id).cloned();
         let since = before.as_ref().map_or(self.cluster_time, |c| c.since);

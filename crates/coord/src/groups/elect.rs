@@ -174,8 +174,8 @@ impl State {
         }
         if let Some((key, value)) = missing_label(group, node) {
             return Err(Exclusion::Label {
-                key: key.clone(),
-                value: value.clone(),
+                key: self.excerpt(key),
+                value: self.excerpt(value),
             });
         }
         if self.is_barred(name, &group.key.name) {

@@ -46,32 +46,39 @@ impl GroupStore {
     }
 }
 
-fn checksum(configuration: &ProposedConfiguration) -> u32 {
-    (texts(configuration)).fold(0, |sum, it| crc32c::crc32c_append(sum, it.as_bytes()))
+fn checksum<'a>(texts: impl Iterator<Item = &'a String>) -> u32 {
+    texts.fold(0, |sum, it| crc32c::crc32c_append(sum, it.as_bytes()))
 }
 
-/// Reads the groups. Those that are alike share what is equal again.
-pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<GroupMap, D::Error> {
-    fn share<T: PartialEq>(known: &mut Arc<T>, own: &mut Arc<T>) {
+/// The latest value for each checksum. Groups share it, however they alternate with others.
+struct Shared<T>(BTreeMap<u32, Arc<T>>);
+
+impl<T: PartialEq> Shared<T> {
+    fn share(&mut self, checksum: u32, own: &mut Arc<T>) {
+        let known = self.0.entry(checksum).or_insert_with(|| Arc::clone(own));
         if known == own {
             own.clone_from(known);
         } else {
             known.clone_from(own);
         }
     }
-    let mut spec = Arc::default();
-    // A node's groups share its configuration, however they alternate with those of other nodes.
-    let mut configurations = BTreeMap::new();
+}
+
+/// Reads the groups. Those that are alike share what is equal again.
+pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<GroupMap, D::Error> {
+    let (mut specs, mut configurations) = (Shared(BTreeMap::new()), Shared(BTreeMap::new()));
     let mut share_configuration = |own: &mut Arc<ProposedConfiguration>| {
-        let known = configurations.entry(checksum(own));
-        share(known.or_insert_with(|| Arc::clone(own)), own);
+        configurations.share(checksum(texts(own)), own);
     };
     let mut alike = Alike::default();
     bounded::read(
         from,
         |groups: &mut GroupMap, id: GroupId, mut group: Group| {
             let mut body = Arc::unwrap_or_clone(group.body);
-            share(&mut spec, &mut body.spec);
+            let preferred = body.spec.prefer.iter().map(|(name, value)| (name, value));
+            let labels = body.spec.require.iter().chain(preferred);
+            let sum = checksum(labels.flat_map(|(name, value)| [name, value]));
+            specs.share(sum, &mut body.spec);
             for (_, contender) in body.contenders.iter_mut() {
                 share_configuration(&mut contender.configuration);
             }

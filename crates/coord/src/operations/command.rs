@@ -79,7 +79,9 @@ pub(crate) fn plan_bytes(plan: &OperationPlan) -> usize {
         let words = step.arguments.iter().map(|word| word.len() + 2);
         step.run.len() + words.sum::<usize>() + NAME_BYTES_MAX
     };
-    plan.title.len() + plan.steps().map(words).sum::<usize>()
+    let stages = plan.stages.iter().map(|stage| stage.name.len());
+    let label = (plan.limits.per_label.as_ref()).map_or(0, |(label, _)| label.len());
+    plan.title.len() + label + stages.chain(plan.steps().map(words)).sum::<usize>()
 }
 
 pub(crate) fn offer_bytes(

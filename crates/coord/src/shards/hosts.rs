@@ -177,7 +177,8 @@ impl State {
             if let Some(set) = store.sets.get_mut(name)
                 && !has_planners
             {
-                set.plan_by(now.plus_ms(set.spec.away_max_ms));
+                let at = now.plus_ms(set.spec.away_max_ms);
+                Arc::make_mut(set).plan_by(at);
             }
         }
         store.forget_hosts();

@@ -61,7 +61,7 @@ impl State {
 
     fn plan_in(&mut self, set: &GroupName, delay_ms: u64) {
         let at = self.cluster_time.plus_ms(delay_ms);
-        let set = Arc::make_mut(&mut self.shards).sets.get_mut(set);
+        let set = self.set_mut(set);
         set.expect("the caller knows the set").plan_by(at);
     }
 
@@ -70,7 +70,10 @@ impl State {
     pub(crate) fn retire_level2_timers(&mut self, cx: &mut Context<'_>) {
         let store = Arc::make_mut(&mut self.shards);
         store.stuck_at = None;
-        store.sets.values_mut().for_each(|set| set.plan_at = None);
+        store
+            .sets
+            .values_mut()
+            .for_each(|set| Arc::make_mut(set).plan_at = None);
         for set in Vec::from_iter(store.sets.keys().cloned()) {
             self.request_placement(cx, &set, Trigger::Hosts);
         }
@@ -337,11 +340,7 @@ impl State {
         for node in &over {
             store.hosts.remove(node);
         }
-        store
-            .sets
-            .get_mut(name)
-            .expect("it was found above")
-            .plan_at = plan_at;
+        self.set_mut(name).expect("it was found above").plan_at = plan_at;
         has_changed
     }
 

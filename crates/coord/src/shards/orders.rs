@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_text::{Message, Quantity};
 use quorate_types::{
     ElectionPolicy, GroupName, GroupSpec, NAME_BYTES_MAX, NodeName, Phase, SLOTS, SessionKey,
-    ShardOrder, ShardSpec, Slots,
+    ShardOrder, ShardSpec, Slots, heap_bytes,
 };
 
 use crate::command::validate::{self, within};
@@ -87,7 +87,7 @@ impl State {
         };
         Arc::make_mut(&mut self.shards)
             .sets
-            .insert(set.clone(), filed);
+            .insert(set.clone(), Arc::new(filed));
         self.request_placement(cx, set, Trigger::Created);
         for (number, name) in (0..).zip(&names) {
             let shard = Shard {
@@ -114,8 +114,7 @@ impl State {
         match order {
             ShardOrder::Change { set, spec } => self.change_shards(cx, set, spec)?,
             ShardOrder::Rebalance { set } => {
-                let sets = &mut Arc::make_mut(&mut self.shards).sets;
-                let found = sets.get_mut(set);
+                let found = self.set_mut(set);
                 let found = found.ok_or_else(|| Rejection::UnknownShards { set: set.clone() })?;
                 if std::mem::take(&mut found.is_restored) {
                     for id in self.shards_of(set) {
@@ -198,13 +197,31 @@ impl State {
         };
         let updates = self.shards_of(set).into_iter().map(|id| {
             let shard = self.by_id(id);
-            let spec = match self.has_planners() {
-                true => with_changes(&shard.spec, old, new),
-                false => new.clone(),
-            };
+            let spec = self.updated_spec(&shard.spec, old, new);
             (shard.key.name.clone(), spec)
         });
         updates.collect()
+    }
+
+    /// The memory that [`Self::shard_updates`] takes.
+    pub(crate) fn shard_updates_bytes(&self, set: &GroupName, new: &GroupSpec) -> usize {
+        let old = self.shard_spec(set).map(|it| &it.group);
+        let Some(old) = old.filter(|old| *old != new) else {
+            return 0;
+        };
+        let ids = self.shards_of(set);
+        let alike = ids.chunk_by(|a, b| self.by_id(*a).spec == self.by_id(*b).spec);
+        let bytes = |ids: &[GroupId]| {
+            ids.len() * heap_bytes(&self.updated_spec(&self.by_id(ids[0]).spec, old, new))
+        };
+        alike.map(bytes).sum()
+    }
+
+    fn updated_spec(&self, own: &GroupSpec, old: &GroupSpec, new: &GroupSpec) -> GroupSpec {
+        match self.has_planners() {
+            true => with_changes(own, old, new),
+            false => new.clone(),
+        }
     }
 
     pub(super) fn change_shards(
@@ -224,8 +241,7 @@ impl State {
         for (shard, updated) in &updates {
             self.update_group(cx, shard, updated, None)?;
         }
-        let sets = &mut Arc::make_mut(&mut self.shards).sets;
-        sets.get_mut(name).expect("it was found above").spec = spec.clone();
+        self.set_mut(name).expect("it was found above").spec = spec.clone();
         if self.shards.replica_sets.seeds.contains_key(name) {
             for id in self.shards_of(name) {
                 // Notes whether its `acks` are out of date.
@@ -298,11 +314,11 @@ impl State {
             let value = |node: &NodeName| self.shards.hosts.get(node)?.labels.get(label);
             let mut others = shard.replicas.iter().filter(|it| it.node != *from);
             if others.any(|it| value(&it.node) == host.labels.get(label)) {
-                let value = host.labels.get(label).cloned().unwrap_or_default();
+                let value = self.excerpt(host.labels.get(label).map_or("", String::as_str));
                 return Err(cannot(
                     name,
                     Message::SpreadConflict {
-                        label: label.clone(),
+                        label: self.excerpt(label),
                         value,
                     },
                 ));
@@ -395,8 +411,7 @@ impl State {
                 shard.load = (shard.load / 2).max(1);
             });
         }
-        let sets = &mut Arc::make_mut(&mut self.shards).sets;
-        sets.get_mut(&shard.set).expect("a shard's set exists").last = number;
+        self.set_mut(&shard.set).expect("a shard's set exists").last = number;
         Ok(())
     }
 

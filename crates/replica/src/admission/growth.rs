@@ -5,7 +5,6 @@ use quorate_coord::{AccessChange, Command, OperationCommand, ShardCommand, State
 use quorate_types::{ReplicaReport, ShardOrder};
 
 use super::{BULK_BYTES, FLAT_ENTRIES_MAX, ITEM_BYTES};
-use crate::snapshot_pace::txn_entries;
 
 /// Tenures depend on smaller reports, so those are never refused. A smaller spec is refused last,
 /// since operators need such updates, for example to pause a failover.
@@ -25,16 +24,17 @@ pub enum Growth {
 }
 
 impl Growth {
-    /// Every command is listed, so that the compiler asks about each new one.
-    pub(super) fn of(command: &Command, state: &State) -> Self {
+    /// `size` is the command's, with the copies that it makes. Every command is listed, so that the
+    /// compiler asks about each new one.
+    pub(super) fn of(command: &Command, size: u64, state: &State) -> Self {
         // A session remembers its last answer, which may refuse each item.
-        let is_large = |items| command.size_bytes() + items * ITEM_BYTES as usize >= LARGE_BYTES;
+        let is_large = |items| size as usize + items * ITEM_BYTES as usize >= LARGE_BYTES;
         // A bulk command takes memory as a log entry, even if it adds no data.
-        let is_bulk = command.size_bytes() as u64 >= BULK_BYTES;
+        let is_bulk = size >= BULK_BYTES;
         let (growth, applies) = match command {
             Command::Kv { op, .. } => (
                 Self::Data,
-                puts(op) || is_bulk || txn_entries(op) > FLAT_ENTRIES_MAX,
+                puts(op) || is_bulk || op.txn_entries() > FLAT_ENTRIES_MAX,
             ),
             Command::Auth { change, .. } => (Self::Data, adds_rights(change)),
             Command::Access { change } => {
@@ -137,6 +137,7 @@ mod tests {
     use quorate_types::*;
 
     use super::*;
+    use crate::admission::WriteCost;
 
     #[test]
     fn groups_that_exist_and_small_settings_are_no_data() {
@@ -144,7 +145,7 @@ mod tests {
         let create = Command::CreateGroups {
             groups: vec![(name.clone(), GroupSpec::default())],
         };
-        assert_eq!(Growth::of(&create, &state), Growth::Data);
+        assert_eq!(WriteCost::of(&create, &state).growth, Growth::Data);
         let envelope = Envelope {
             principal: Principal::new("a").unwrap(),
             request: RequestKey::Unkeyed,
@@ -155,10 +156,10 @@ mod tests {
             command: create.clone(),
         };
         (state.apply(LogIndex(1), Term(1), &envelope, &mut Vec::new())).unwrap();
-        assert_eq!(Growth::of(&create, &state), Growth::None);
+        assert_eq!(WriteCost::of(&create, &state).growth, Growth::None);
         let groups = vec![(name.clone(), GroupSpec::default()); 10_000];
         let repeated = Command::CreateGroups { groups };
-        assert_eq!(Growth::of(&repeated, &state), Growth::Reports);
+        assert_eq!(WriteCost::of(&repeated, &state).growth, Growth::Reports);
         for (bytes, expected) in [(10, Growth::Reports), (2_000, Growth::Data)] {
             let spec = GroupSpec {
                 prefer: vec![("zone".into(), "x".repeat(bytes))],
@@ -169,7 +170,7 @@ mod tests {
                 spec,
                 expected: None,
             };
-            assert_eq!(Growth::of(&update, &state), expected);
+            assert_eq!(WriteCost::of(&update, &state).growth, expected);
         }
     }
 
@@ -183,7 +184,7 @@ mod tests {
         for (count, expected) in [(1, Growth::None), (10, Growth::Reports)] {
             let groups = vec![name.clone(); count];
             let withdraw = Command::Withdraw { session, groups };
-            assert_eq!(Growth::of(&withdraw, &state), expected);
+            assert_eq!(WriteCost::of(&withdraw, &state).growth, expected);
         }
         let reports = vec![ReplicaReport::Stand {
             shard: ShardKey {
@@ -194,6 +195,6 @@ mod tests {
             spec: ContenderSpec::default(),
         }];
         let stand = Command::Shards(ShardCommand::Report { session, reports });
-        assert_eq!(Growth::of(&stand, &state), Growth::Contenders);
+        assert_eq!(WriteCost::of(&stand, &state).growth, Growth::Contenders);
     }
 }

@@ -7,10 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use quorate_replica::Refusal;
-use quorate_replica::admission::{Class, DECODED_COPIES};
+use quorate_replica::admission::Class;
 
 use super::{Admission, Counted};
 
+/// How many times its size a native request can take once it is decoded: a label of a few bytes
+/// becomes two strings in a map.
+pub(crate) const DECODED_COPIES: u64 = 12;
 /// A connection may hold this much even if the budget has shrunk below what others hold.
 const ASSURED_BYTES: usize = 32 << 10;
 /// What a keep-alive takes until it is answered.

@@ -1,13 +1,13 @@
-//! The memory limit of this process's cgroup, and how near the process is to it.
+//! How near the process is to its memory limit, and what it refuses for that.
 
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
 use quorate_replica::admission::Growth;
 
+use super::cgroup::{UNLIMITED, cgroup_limit};
 use super::fullness::{Fullness, PeerFullness};
 use super::lag::Lag;
 
@@ -19,8 +19,8 @@ const EXHAUSTED_PERCENT: u64 = 87;
 const LAST_PERCENT: u64 = 93;
 /// What the deletion of a leased key adds to the history and to the versions in use.
 pub(crate) const EXPIRY_BYTES: u64 = 384;
-/// Version 1 of cgroups writes "no limit" as a number above this.
-const UNLIMITED: u64 = 1 << 60;
+/// A vital command stays in the log, and the state may keep its content twice.
+const VITAL_COPIES: u64 = 3;
 
 static HOST_BYTES: LazyLock<u64> = LazyLock::new(|| {
     let host = rustix::system::sysinfo();
@@ -146,8 +146,8 @@ impl Memory {
 
     /// Whether a command has to be refused for what it adds. Large ones are refused first, so that
     /// a flood of them leaves room for small ones.
-    pub(super) fn lacks_room(&self, growth: Growth, is_large: bool) -> bool {
-        let bytes = match growth {
+    pub(super) fn lacks_room(&self, growth: Growth, is_large: bool, own_bytes: u64) -> bool {
+        let in_use = match growth {
             Growth::Data if is_large => return self.write_pressure() >= Pressure::Short,
             Growth::Data => return self.write_pressure() >= Pressure::Critical,
             Growth::Contenders => self.with_reserve(),
@@ -155,6 +155,7 @@ impl Memory {
             Growth::Reports => self.in_use(),
             Growth::None => return false,
         };
+        let bytes = in_use + VITAL_COPIES * own_bytes;
         match self.pressure_at(bytes) {
             Pressure::None | Pressure::Short => false,
             Pressure::Exhausted if is_large => true,
@@ -182,6 +183,11 @@ impl Memory {
     pub(crate) fn note_report(&self, byte: u8) {
         self.peers.note(byte, Instant::now());
         self.lag.note_report(byte, Instant::now());
+    }
+
+    /// The memory for the copies that one command makes. Each server may admit one at once.
+    pub(super) fn copy_budget(&self) -> usize {
+        self.limit().unwrap_or_else(|| *HOST_BYTES) as usize / 16
     }
 
     /// The memory for vital streams. It stays whole until the last, since leases depend on them.
@@ -263,33 +269,6 @@ impl Read for WithinMemory<'_> {
     }
 }
 
-/// The lowest limit of this process's cgroup and its ancestors.
-pub(crate) fn cgroup_limit() -> Option<u64> {
-    let cgroups = std::fs::read_to_string("/proc/self/cgroup").ok()?;
-    limit_below(Path::new("/sys/fs/cgroup"), &cgroups)
-}
-
-fn limit_below(root: &Path, cgroups: &str) -> Option<u64> {
-    let files = cgroups.lines().flat_map(|line| limit_files(root, line));
-    let limits = files.filter_map(|it| std::fs::read_to_string(it).ok()?.trim().parse().ok());
-    limits.filter(|it| *it < UNLIMITED).min()
-}
-
-/// A container may see only the top of its path, so missing files are no error.
-fn limit_files(root: &Path, line: &str) -> Vec<PathBuf> {
-    let mut fields = line.splitn(3, ':').skip(1);
-    let (mount, file) = match fields.next() {
-        Some("") => ("", "memory.max"),
-        Some("memory") => ("memory", "memory.limit_in_bytes"),
-        _ => return Vec::new(),
-    };
-    let path = Path::new(fields.next().unwrap_or("").trim_start_matches('/'));
-    (path
-        .ancestors()
-        .map(|it| root.join(mount).join(it).join(file)))
-    .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -316,34 +295,17 @@ mod tests {
                 Growth::Reports,
                 Growth::None,
             ]
-            .map(|it| memory.lacks_room(it, false))
+            .map(|it| memory.lacks_room(it, false, 0))
         };
         memory.note(500 << 20);
         memory.note_group_keys(200 << 20);
         assert_eq!(refused(), [true, false, false, false]);
-        assert!(memory.lacks_room(Growth::Contenders, true));
+        assert!(memory.lacks_room(Growth::Contenders, true, 0));
+        assert!(!memory.lacks_room(Growth::Reports, true, 100 << 20));
+        assert!(memory.lacks_room(Growth::Reports, true, 140 << 20));
         memory.note_group_keys(220 << 20);
         assert_eq!(refused(), [true, true, false, false]);
         memory.note(930 << 20);
         assert_eq!(refused(), [true, true, true, false]);
-    }
-
-    #[test]
-    fn the_lowest_limit_on_the_way_to_the_root_counts_in_both_versions() {
-        let root = tempfile::tempdir().unwrap();
-        for (file, text) in [
-            ("pod/memory.max", "1000\n"),
-            ("pod/server/memory.max", "max\n"),
-            ("memory/memory.limit_in_bytes", "2000\n"),
-            ("memory/a/memory.limit_in_bytes", "9223372036854771712\n"),
-        ] {
-            let path = root.path().join(file);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(path, text).unwrap();
-        }
-        let limit = |cgroups| limit_below(root.path(), cgroups);
-        assert_eq!(limit("0::/pod/server\n"), Some(1_000));
-        assert_eq!(limit("5:cpu:/pod\n4:memory:/a/hidden\n0::/\n"), Some(2_000));
-        assert_eq!(limit("0::/other\n"), None);
     }
 }

@@ -9,7 +9,7 @@ use quorate_types::{ClusterMode, Revision};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use super::memory::cgroup_limit;
+use super::cgroup::Cgroups;
 use crate::api::ApiState;
 use crate::metrics::resident_bytes;
 
@@ -39,13 +39,14 @@ async fn follow_memory(api: &ApiState) {
     let memory = &api.calls.admission.memory;
     loop {
         // A container's limit can be changed while it runs.
-        memory.set_limit(cgroup_limit());
-        (api.metrics.memory_limit_bytes).set(memory.limit().unwrap_or(0) as f64);
+        let cgroups = Cgroups::find();
         if memory.shortage().is_some() {
             release_free_pages();
         }
         let began = Instant::now();
         while began.elapsed() < LIMIT_INTERVAL {
+            memory.set_limit(cgroups.limit());
+            (api.metrics.memory_limit_bytes).set(memory.limit().unwrap_or(0) as f64);
             let used = resident_bytes().unwrap_or(0);
             memory.note(used);
             memory.note_leased_keys(api.publisher.version().state.kv().leased_key_count());

@@ -88,6 +88,7 @@ impl Api for ServerApi {
             .state
             .group(&request.group)
             .ok_or_else(|| no_group(&request.group))?;
+        (self.state).check_answer(group.contenders.values())?;
         Ok(api::GroupDetail {
             revision: version.state.revision(),
             group: convert::group_view(&version.state, group),
@@ -204,6 +205,7 @@ impl Api for ServerApi {
             .state
             .read(&caller, freshness, Action::View, None)
             .await?;
+        (self.state).check_answer(version.state.nodes().map(|it| &it.spec))?;
         let nodes = version
             .state
             .nodes()

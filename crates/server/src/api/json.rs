@@ -144,7 +144,7 @@ impl Ask {
             "groups" => self.groups(),
             "group" => self.group(),
             "nodes" => Ok(self.nodes()),
-            "sets" => Ok(self.sets()),
+            "sets" => self.sets(),
             "shards" => self.shards(),
             "databases" => Ok(self.databases()),
             "operations" => self.operations().await,

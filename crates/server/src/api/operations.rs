@@ -117,9 +117,10 @@ fn detail(mut view: OperationView, operation: &Operation) -> OperationDetail {
     )
 }
 
-fn agent_details(state: &State) -> Vec<AgentDetail> {
+fn agent_details(state: &State, is_wanted: impl Fn(&NodeName) -> bool) -> Vec<AgentDetail> {
     let has_session = |node: &NodeName| state.node(node).is_some_and(|it| it.session.is_some());
-    let details = state.known_agents().map(|(node, known)| {
+    let wanted = state.known_agents().filter(|(node, _)| is_wanted(node));
+    let details = wanted.map(|(node, known)| {
         let view = AgentView {
             node: node.clone(),
             labels: (*known.labels).clone(),
@@ -208,6 +209,7 @@ impl ApiState {
         let version = self
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
+        self.check_answer(version.state.agents())?;
         list(&version, request.number)
     }
 
@@ -219,7 +221,10 @@ impl ApiState {
         let version = self
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
-        let (list, state) = (list(&version, request.number)?, &version.state);
+        let state = &version.state;
+        self.check_answer(state.agents())?;
+        self.check_answer(state.known_agents())?;
+        let list = list(&version, request.number)?;
         if !state.has_planners() {
             return Ok(list.into());
         }
@@ -231,7 +236,7 @@ impl ApiState {
         Ok(OperationDetails::new(
             list.revision,
             details.collect(),
-            agent_details(state),
+            agent_details(state, |_| true),
             state.feature_level(),
         ))
     }
@@ -263,12 +268,12 @@ impl ApiState {
         let version = self
             .read(caller, Freshness::default(), Action::View, Some(&prefix))
             .await?;
-        let mut agents = agent_details(&version.state);
-        agents.retain(|it| {
-            let node = &it.view.node;
-            node.as_str().ends_with(&suffix) && version.state.may_agent_serve(node, &prefix)
-        });
-        Ok(SetAgents::new(agents))
+        let state = &version.state;
+        let is_of_set = |node: &NodeName| {
+            node.as_str().ends_with(&suffix) && state.may_agent_serve(node, &prefix)
+        };
+        self.check_answer(state.known_agents().filter(|(node, _)| is_of_set(node)))?;
+        Ok(SetAgents::new(agent_details(state, is_of_set)))
     }
 
     pub(super) async fn forget_agent(

@@ -95,6 +95,12 @@ pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Ve
 }
 
 impl ApiState {
+    /// Checks that an [`overview`] fits in memory.
+    pub(super) fn check_overview(&self, state: &State) -> Result<(), ApiError> {
+        let sets = state.shard_sets().map(|it| (Some(it), None));
+        self.check_answer(sets.chain(state.shard_hosts().map(|it| (None, Some(it)))))
+    }
+
     /// Commits an order and waits briefly for the planner, so that the caller's next read shows the
     /// moves. If that takes longer, reads show the whole set as moving meanwhile.
     async fn order_shards(
@@ -160,6 +166,7 @@ impl ApiState {
             });
         }
         let _seat = self.admit_list(caller).await?;
+        self.check_overview(state)?;
         let (sets, hosts) = overview(state, caller);
         let mut shards = Vec::new();
         if let Some(set) = &request.set {

@@ -251,7 +251,7 @@ impl ApiState {
                 .version()
                 .state
                 .is_alarmed(quorate_coord::AlarmKind::NoSpace),
-            memory_limit_bytes: crate::admission::memory::cgroup_limit(),
+            memory_limit_bytes: crate::admission::cgroup::cgroup_limit(),
             detection_min_ms: self.timing.detection_min.as_millis() as u64,
             detection_allowed_ms: [3 * self.timing.heartbeat_min, self.timing.detection_max]
                 .map(|it| it.as_millis() as u64),

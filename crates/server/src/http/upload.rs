@@ -8,14 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame, Incoming};
 use quorate_replica::Refusal;
-use quorate_replica::admission::DECODED_COPIES;
 use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tokio::time::Sleep;
 
 use super::meter::Polled;
 use super::pacer::Paced;
 use super::request_size::RequestSize;
-use crate::admission::Intake;
+use crate::admission::{DECODED_COPIES, Intake};
 use crate::etcd;
 
 /// What a call takes beside its request.

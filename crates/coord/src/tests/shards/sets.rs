@@ -183,6 +183,19 @@ fn copy_that_a_node_brings_back_is_deleted_only_once_the_leader_shows_that_it_li
 }
 
 #[test]
+fn replica_may_have_only_few_and_short_endpoints() {
+    let mut stores = Stores::new(&["a", "b", "c"], 1);
+    let session = stores.sessions["a"];
+    for (count, bytes, fits) in [(8, 75, true), (9, 1, false), (1, 601, false)] {
+        let mut spec = ContenderSpec::default();
+        spec.configuration.endpoints = vec!["x".repeat(bytes); count];
+        let groups = vec![(group(LOWER), spec)];
+        let outcome = stores.world.apply(Command::Contend { session, groups });
+        assert_eq!(matches!(outcome, Ok(crate::Reply::Done { .. })), fits);
+    }
+}
+
+#[test]
 fn leader_that_loses_its_copy_is_replaced() {
     let mut stores = Stores::new(&["a", "b", "c"], 1);
     let leader = stores.leader(LOWER);

@@ -26,13 +26,14 @@ impl Ask {
         .into_iter()
     }
 
-    pub(super) fn sets(&self) -> Value {
+    pub(super) fn sets(&self) -> Answer {
         let state = &self.version.state;
+        self.api.check_overview(state)?;
         let health: BTreeMap<_, _> = state
             .shard_health(self.version.cluster_time_now())
             .collect();
         let sets = shards::overview(state, &self.caller).0.into_iter();
-        self.page(sets.filter(|it| *it.set.as_str() > *self.query.after).map(|it| {
+        Ok(self.page(sets.filter(|it| *it.set.as_str() > *self.query.after).map(|it| {
             let health = health.get(&it.set).copied().unwrap_or_default();
             let row = json!({
                 "name": it.set, "shards": it.shards, "replicas": it.spec.replicas,
@@ -40,7 +41,7 @@ impl Ask {
                 "leaderless": health.leaderless, "under_replicated": health.under_replicated,
             });
             (it.set, row)
-        }))
+        })))
     }
 
     pub(super) fn shards(&self) -> Answer {
