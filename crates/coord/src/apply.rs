@@ -174,7 +174,7 @@ impl State {
                 expected,
             } => {
                 self.check_policy_of_shard(group, spec)?;
-                self.update_group(cx, group, spec, *expected)
+                self.update_group(cx, group, spec.clone().into(), *expected)
             }
             Command::DeleteGroup { group, expected } => self.delete_group(cx, group, *expected),
             Command::Contend { session, groups } => {

@@ -1,6 +1,5 @@
 //! Commands, which the log carries to the state machine, and the envelope around each.
 
-mod copies;
 mod effort;
 mod size;
 pub(crate) mod validate;

@@ -27,8 +27,8 @@ use imbl::OrdMap;
 use quorate_record::Change;
 use quorate_text::{Message, Text};
 use quorate_types::{
-    ClusterTime, FencingToken, GroupName, NodeName, OperationNumber, OperationPlan, OperationStep,
-    Principal, Revision, SessionId, StepCondition, StepPlace, WallTime,
+    ClusterTime, FencingToken, GroupName, NAME_BYTES_MAX, NodeName, OperationNumber, OperationPlan,
+    OperationStep, Principal, Revision, SessionId, StepCondition, StepPlace, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -337,10 +337,12 @@ impl State {
         Some(running.find(|(_, it)| it.groups.contains(group))?.0)
     }
 
-    /// What the agent of a node says about the label by which an operation is limited.
+    /// What the agent of a node says about the label by which an operation is limited. Each step
+    /// keeps a copy, so a long value counts as unknown, which the budget takes for any value.
     fn limit_label(&self, plan: &OperationPlan, node: &NodeName) -> Option<&String> {
         let (label, _) = plan.limits.per_label.as_ref()?;
-        self.operations.agents.get(node)?.labels.get(label)
+        let value = self.operations.agents.get(node)?.labels.get(label);
+        value.filter(|it| it.len() <= NAME_BYTES_MAX || !self.has_planners())
     }
 
     /// Marks the operations as changed, which wakes their agents.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::kv::{AuthError, KvError, KvOpReply};
 use crate::state::State;
 
-/// How much of a label a refusal repeats.
+/// How much of a label a message repeats.
 const EXCERPT_BYTES: usize = 100;
 
 /// A command's outcome. Kept for retries, so it stays small.
@@ -369,14 +369,21 @@ pub(crate) fn adapt_outcome(outcome: &mut Outcome, level: FeatureLevel) {
     }
 }
 
+/// The start of a label, for a message that is repeated for thousands of groups or steps.
+pub(crate) fn excerpt(label: &str) -> String {
+    match label.len() <= EXCERPT_BYTES {
+        true => label.to_owned(),
+        false => format!("{}...", &label[..label.floor_char_boundary(EXCERPT_BYTES)]),
+    }
+}
+
 impl State {
-    /// The start of a stored text, for a refusal. One small command can cause thousands of those,
-    /// and they are remembered.
-    pub(crate) fn excerpt(&self, text: &str) -> String {
-        if text.len() <= EXCERPT_BYTES || !self.has_planners() {
-            return text.to_owned();
+    /// The [`excerpt`] for a refusal. Level 2 stores the whole label.
+    pub(crate) fn excerpt(&self, label: &str) -> String {
+        match self.has_planners() {
+            true => excerpt(label),
+            false => label.to_owned(),
         }
-        format!("{}...", &text[..text.floor_char_boundary(EXCERPT_BYTES)])
     }
 }
 

@@ -80,7 +80,7 @@ pub struct Load {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
     /// The spec from when it last opened a session.
-    pub spec: NodeSpec,
+    pub spec: Arc<NodeSpec>,
     /// Its live session.
     pub session: Option<SessionId>,
     /// Whether it may be elected, as set by an operator.

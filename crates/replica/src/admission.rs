@@ -157,14 +157,13 @@ impl WriteCost {
     /// Estimates it from the state that this server has applied.
     #[must_use]
     pub fn of(command: &Command, state: &State) -> Self {
-        let copies = state.copied_bytes(command) as u64;
-        let mut size = command.size_bytes() as u64 + copies;
+        let mut size = command.size_bytes() as u64;
         let growth = Growth::of(command, size, state);
         let mut bytes = REQUEST_BYTES
             + match command {
                 // The client port has counted a transaction's entries.
                 Command::Kv { .. } => size,
-                _ => command.heap_bytes() as u64 + copies,
+                _ => command.heap_bytes() as u64,
             };
         let (class, units) = match state.command_effort(command, BULK_EFFORT) {
             effort if is_vital(command) => {

@@ -244,11 +244,6 @@ impl Admission {
         })
     }
 
-    /// The most that [`State::copied_bytes`] may be for a command.
-    pub(crate) fn copy_budget(&self) -> usize {
-        self.memory.copy_budget()
-    }
-
     /// Waits until a command may go to the log. Keep the seat until it is applied.
     pub(crate) async fn admit_write(
         &self,

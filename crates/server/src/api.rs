@@ -21,10 +21,10 @@ use quorate_wire::api::{
 };
 use tokio_stream::StreamExt as _;
 
+mod answer_size;
 mod approvals;
 mod calls;
 mod convert;
-mod copies;
 pub(crate) mod deltas;
 pub(crate) mod divergences;
 mod explain;
@@ -167,7 +167,6 @@ impl ApiState {
     ) -> Result<(Outcome, LogIndex), ApiError> {
         check_contract(contract)?;
         self.await_leader(caller).await?;
-        self.check_copies(&command).await?;
         if command.feature_level() > self.publisher.version().state.feature_level() {
             // The refusal would be final, and a server that has just started is behind its log.
             self.version_at(Freshness::default()).await?;

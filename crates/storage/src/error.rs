@@ -229,7 +229,7 @@ impl StorageError {
                 "a member that lost its disk comes back under a new id: remove the old one and add a new one",
             ),
             Self::SnapshotTooLarge { .. } => {
-                Some("raise the limit on snapshot sizes on every member")
+                Some("delete keys or groups, compact the history, then restart the servers")
             }
             Self::SnapshotUnknown { .. }
             | Self::IncomingOutOfOrder { .. }

@@ -368,6 +368,12 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::OpenDivergences => "the number of open divergences",
         Quantity::ReplicaEndpoints => "the number of a replica's endpoints",
         Quantity::ReplicaEndpointsSize => "the size in bytes of a replica's endpoints",
+        Quantity::SetSpecsSize => {
+            "the memory in bytes of all shards' specs (use fewer or shorter labels)"
+        }
+        Quantity::HostLabelsSize => {
+            "the memory in bytes of a host's labels (use fewer or shorter ones)"
+        }
         Quantity::ApprovedCommandsSize => {
             "the size in bytes of the different commands that approvers must see (split the plan)"
         }

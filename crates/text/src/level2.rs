@@ -319,6 +319,8 @@ fn quantity(quantity: Quantity) -> &'static str {
         | Quantity::ApprovedCommandsSize
         | Quantity::ReplicaEndpoints
         | Quantity::ReplicaEndpointsSize
+        | Quantity::SetSpecsSize
+        | Quantity::HostLabelsSize
         | Quantity::Stages
         | Quantity::TitleSize
         | Quantity::StageNameSize

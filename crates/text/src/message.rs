@@ -540,4 +540,6 @@ pub enum Quantity {
     ApprovedCommandsSize,
     ReplicaEndpoints,
     ReplicaEndpointsSize,
+    SetSpecsSize,
+    HostLabelsSize,
 }

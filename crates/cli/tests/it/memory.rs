@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use prost::Message;
 use quorate_client::{Client, ClientOptions};
-use quorate_types::{GroupName, GroupSpec, ShardSpec};
+use quorate_types::{GroupName, GroupSpec};
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb};
 use rustix::process::Signal;
 
@@ -19,6 +19,12 @@ use crate::harness::{Cluster, Process, eventually};
 
 const LIMIT_MIB: usize = 400;
 const VALUE_BYTES: usize = 1 << 20;
+
+#[derive(Message)]
+struct ListGroupsRequest {
+    #[prost(uint32, tag = "4")]
+    limit: u32,
+}
 
 fn framed(request: &impl Message) -> Bytes {
     let length = u32::try_from(request.encoded_len()).unwrap().to_be_bytes();
@@ -188,22 +194,21 @@ async fn roles_count_as_data() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_spec_whose_copies_do_not_fit_is_refused_for_good() {
+async fn unread_answers_of_native_reads_stay_within_the_limit() {
     let Some(limited) = Limited::start().await else {
         return;
     };
-    let spec = ShardSpec {
-        group: GroupSpec {
-            require: [("zone".to_owned(), "x".repeat(60_000))].into(),
-            ..GroupSpec::default()
-        },
-        ..ShardSpec::default()
+    let spec = GroupSpec {
+        require: [("zone".to_owned(), "x".repeat(60_000))].into(),
+        ..GroupSpec::default()
     };
-    let (client, set) = (&limited.client, GroupName::new("s").unwrap());
-    let refused = client.create_shards(&set, 10_000, spec.clone()).await;
-    let message = refused.unwrap_err().to_string();
-    assert!(message.contains("memory allows 25 MiB"), "{message}");
-    client.create_shards(&set, 100, spec).await.unwrap();
+    let named = |it| (GroupName::new(&format!("g{it}")).unwrap(), spec.clone());
+    let groups = (0..20).map(named).collect();
+    limited.client.create_groups(groups).await.unwrap();
+    let request = ListGroupsRequest { limit: 20 };
+    let _unread = limited
+        .flood("quorate.v1.Quorate/ListGroups", request)
+        .await;
     limited.assert_well().await;
 }
 

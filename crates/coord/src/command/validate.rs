@@ -17,6 +17,8 @@ pub const PREFER_MAX: usize = 32;
 /// Most endpoints of a member of a replica set, and their bytes together.
 const ENDPOINTS_MAX: usize = 8;
 const ENDPOINTS_BYTES_MAX: usize = 600;
+/// Most memory of the specs of a set's shards, counted as if they shared nothing.
+pub(crate) const SET_SPECS_BYTES_MAX: usize = 32 << 20;
 
 fn wide(number: impl TryInto<u64>) -> u64 {
     number.try_into().unwrap_or(u64::MAX)

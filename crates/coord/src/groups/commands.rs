@@ -1,5 +1,6 @@
 //! Commands about groups and their contenders: create, update, delete, contend, withdraw.
 
+use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -66,14 +67,14 @@ impl State {
     pub(crate) fn create_groups(
         &mut self,
         cx: &mut Context<'_>,
-        groups: &[(GroupName, GroupSpec)],
+        groups: &[(GroupName, impl Borrow<GroupSpec>)],
     ) -> Outcome {
         self.check_new_groups(groups)?;
         let created = self.revision_next();
         cx.events.reserve(groups.len());
         // Groups that are created together mostly have the same spec, and then share their body.
-        for alike in groups.chunk_by(|(_, a), (_, b)| a == b) {
-            let spec = Arc::new(alike[0].1.clone());
+        for alike in groups.chunk_by(|(_, a), (_, b)| a.borrow() == b.borrow()) {
+            let spec = Arc::new(alike[0].1.borrow().clone());
             let body = self.groups.alike.share(GroupBody::new(spec, created));
             for (name, _) in alike {
                 self.groups.last = GroupId(self.groups.last.0 + 1);
@@ -89,7 +90,10 @@ impl State {
         Self::done()
     }
 
-    fn check_new_groups(&self, groups: &[(GroupName, GroupSpec)]) -> Result<(), Rejection> {
+    fn check_new_groups(
+        &self,
+        groups: &[(GroupName, impl Borrow<GroupSpec>)],
+    ) -> Result<(), Rejection> {
         validate::batch(Quantity::Groups, groups.len())?;
         // Sorted names with no group between the first and the last need no search each.
         if let [(first, _), .., (last, _)] = groups
@@ -98,11 +102,11 @@ impl State {
         {
             return groups
                 .iter()
-                .try_for_each(|(_, spec)| validate::group(spec));
+                .try_for_each(|(_, spec)| validate::group(spec.borrow()));
         }
         let mut names = BTreeSet::new();
         for (name, spec) in groups {
-            validate::group(spec)?;
+            validate::group(spec.borrow())?;
             let created = match self.find_group(name) {
                 Ok(id) => self.by_id(id).key.created,
                 Err(Rejection::UnknownGroup { .. }) if names.insert(name) => continue,
@@ -131,18 +135,18 @@ impl State {
         &mut self,
         cx: &mut Context<'_>,
         name: &GroupName,
-        spec: &GroupSpec,
+        spec: Arc<GroupSpec>,
         expected: Option<Revision>,
     ) -> Outcome {
         let id = self.find_group(name)?;
         self.expect_revision(id, expected)?;
-        validate::group(spec)?;
-        if *self.by_id(id).spec == *spec {
+        validate::group(&spec)?;
+        if self.by_id(id).spec == spec {
             return Self::done();
         }
         let revision = self.revision_next();
         self.edit(id, |group| {
-            group.spec = Arc::new(spec.clone());
+            group.spec = spec;
             group.spec_revision = revision;
         });
         cx.emit(Event::GroupUpdated {

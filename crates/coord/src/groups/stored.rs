@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, ClusterTime, FaultReport, GroupKey, Phase, Predecessor, ProposedConfiguration,
-    REASON_BYTES_MAX, Revision, SessionId,
+    Cause, ClusterTime, FaultReport, GroupKey, GroupSpec, Phase, Predecessor,
+    ProposedConfiguration, REASON_BYTES_MAX, Revision, SessionId,
 };
 use serde::Deserializer;
 
@@ -92,7 +92,36 @@ pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<GroupMap, D::Er
     )
 }
 
+/// Measures a value, unless it equals the last one.
+fn size_of_next<'a, T: Eq>(
+    last: &mut Option<(&'a Arc<T>, usize)>,
+    value: &'a Arc<T>,
+    size_bytes: fn(&T) -> usize,
+) -> u64 {
+    let known = last.filter(|it| it.0 == value);
+    let bytes = known.map_or_else(|| size_bytes(value), |it| it.1);
+    last.insert((value, bytes)).1 as u64
+}
+
 impl State {
+    /// About the bytes of all specs and configurations in a snapshot, where groups share nothing.
+    /// It visits all contenders.
+    #[must_use]
+    pub fn stored_specs_bytes(&self) -> u64 {
+        let (mut spec, mut configurations, mut sum) = (None, BTreeMap::new(), 0);
+        for group in self.groups.by_id.iter() {
+            sum += size_of_next(&mut spec, &group.spec, GroupSpec::size_bytes);
+            let standing = group.contenders.iter();
+            let standing = standing.map(|(session, it)| (Some(*session), &it.configuration));
+            let held = group.tenure.iter().map(|it| (it.holder, &it.configuration));
+            for (session, own) in standing.chain(held) {
+                let last = configurations.entry(session).or_default();
+                sum += size_of_next(last, own, ProposedConfiguration::size_bytes);
+            }
+        }
+        sum
+    }
+
     /// Asserts that indexes and loads match the data that they are derived from.
     pub(crate) fn assert_indexes(&self) {
         let mut twin = self.clone();

@@ -9,6 +9,7 @@ use super::budget::{DisruptionBudget, Gate, Obstacle, Unavailable};
 use super::reports::INTERRUPTIONS_MAX;
 use super::scheduler::Hold;
 use super::{Step, StepPhase};
+use crate::reply::excerpt;
 use crate::state::State;
 
 impl fmt::Display for Outage<'_> {
@@ -171,8 +172,9 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
         }
         Obstacle::LabelExhausted(label, value) => {
             format!(
-                "a node with {label}={} is unavailable",
-                value.unwrap_or("-")
+                "a node with {}={} is unavailable",
+                excerpt(label),
+                excerpt(value.unwrap_or("-"))
             )
         }
         Obstacle::PollWouldBlock(group) => format!(

@@ -66,7 +66,7 @@ impl State {
                 .map(|n| n.admission)
                 .unwrap_or_default();
             let filed = Node {
-                spec: spec.clone(),
+                spec: Arc::new(spec.clone()),
                 session: Some(key.id),
                 admission,
                 load: Load::default(),

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use quorate_text::{Message, Quantity};
-use quorate_types::{ClusterTime, GroupName, NodeName, SessionKey, ShardSpec};
+use quorate_types::{
+    ClusterTime, GroupName, NodeName, SPEC_BYTES_MAX, SessionKey, ShardSpec, heap_bytes,
+};
 
 use super::requests::Trigger;
 use super::{HOSTS_MAX, ShardHost, cannot};
-use crate::command::validate::within;
+use crate::command::validate::{at_most, within};
 use crate::context::Context;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
@@ -56,6 +58,11 @@ impl State {
             .node(&node)
             .expect("a live session's node is filed")
             .spec;
+        if self.has_planners() {
+            // The host keeps a copy.
+            let bytes = heap_bytes(&spec.labels);
+            at_most(Quantity::HostLabelsSize, bytes, SPEC_BYTES_MAX)?;
+        }
         let known = self
             .shards
             .hosts

@@ -8,7 +8,7 @@ use quorate_types::{
     ShardOrder, ShardSpec, Slots, heap_bytes,
 };
 
-use crate::command::validate::{self, within};
+use crate::command::validate::{self, SET_SPECS_BYTES_MAX, within};
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::reply::{Outcome, Rejection};
@@ -75,9 +75,10 @@ impl State {
             NAME_BYTES_MAX - 8,
         )?;
         check_spec(spec)?;
+        self.check_specs_size(count as usize * heap_bytes(&spec.group))?;
         // If the set exists, so does its first group, and this is refused.
         let names: Vec<_> = (0..count).map(|number| shard_name(set, number)).collect();
-        let groups = names.iter().map(|name| (name.clone(), spec.group.clone()));
+        let groups = names.iter().map(|name| (name.clone(), &spec.group));
         self.create_groups(cx, &groups.collect::<Vec<_>>())?;
         let filed = ShardSet {
             spec: spec.clone(),
@@ -188,40 +189,39 @@ impl State {
         Ok(())
     }
 
+    /// One small order can give a large spec to thousands of shards.
+    fn check_specs_size(&self, bytes: usize) -> Result<(), Rejection> {
+        match self.has_planners() {
+            true => validate::at_most(Quantity::SetSpecsSize, bytes, SET_SPECS_BYTES_MAX),
+            false => Ok(()),
+        }
+    }
+
     /// The specs that a set's shards get with a new one for the set. From level 3 on, a shard keeps
     /// its own value of each field that the change leaves alone: nobody asked to replace that.
-    fn shard_updates(&self, set: &GroupName, new: &GroupSpec) -> Vec<(GroupName, GroupSpec)> {
+    fn shard_updates(
+        &self,
+        set: &GroupName,
+        new: &GroupSpec,
+    ) -> Result<Vec<(GroupName, Arc<GroupSpec>)>, Rejection> {
+        let (mut updates, mut bytes) = (Vec::new(), 0);
         let old = self.shard_spec(set).map(|it| &it.group);
         let Some(old) = old.filter(|old| *old != new) else {
-            return Vec::new();
-        };
-        let updates = self.shards_of(set).into_iter().map(|id| {
-            let shard = self.by_id(id);
-            let spec = self.updated_spec(&shard.spec, old, new);
-            (shard.key.name.clone(), spec)
-        });
-        updates.collect()
-    }
-
-    /// The memory that [`Self::shard_updates`] takes.
-    pub(crate) fn shard_updates_bytes(&self, set: &GroupName, new: &GroupSpec) -> usize {
-        let old = self.shard_spec(set).map(|it| &it.group);
-        let Some(old) = old.filter(|old| *old != new) else {
-            return 0;
+            return Ok(updates);
         };
         let ids = self.shards_of(set);
-        let alike = ids.chunk_by(|a, b| self.by_id(*a).spec == self.by_id(*b).spec);
-        let bytes = |ids: &[GroupId]| {
-            ids.len() * heap_bytes(&self.updated_spec(&self.by_id(ids[0]).spec, old, new))
-        };
-        alike.map(bytes).sum()
-    }
-
-    fn updated_spec(&self, own: &GroupSpec, old: &GroupSpec, new: &GroupSpec) -> GroupSpec {
-        match self.has_planners() {
-            true => with_changes(own, old, new),
-            false => new.clone(),
+        for alike in ids.chunk_by(|a, b| self.by_id(*a).spec == self.by_id(*b).spec) {
+            let spec = Arc::new(match self.has_planners() {
+                true => with_changes(&self.by_id(alike[0]).spec, old, new),
+                false => new.clone(),
+            });
+            validate::group(&spec)?;
+            bytes += alike.len() * heap_bytes(&spec);
+            self.check_specs_size(bytes)?;
+            let names = alike.iter().map(|id| self.by_id(*id).key.name.clone());
+            updates.extend(names.map(|name| (name, Arc::clone(&spec))));
         }
+        Ok(updates)
     }
 
     pub(super) fn change_shards(
@@ -234,12 +234,8 @@ impl State {
             return Err(Rejection::UnknownShards { set: name.clone() });
         }
         check_spec(spec)?;
-        let updates = self.shard_updates(name, &spec.group);
-        for (_, updated) in &updates {
-            validate::group(updated)?;
-        }
-        for (shard, updated) in &updates {
-            self.update_group(cx, shard, updated, None)?;
+        for (shard, updated) in self.shard_updates(name, &spec.group)? {
+            self.update_group(cx, &shard, updated, None)?;
         }
         self.set_mut(name).expect("it was found above").spec = spec.clone();
         if self.shards.replica_sets.seeds.contains_key(name) {

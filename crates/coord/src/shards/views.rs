@@ -9,7 +9,7 @@ use quorate_types::{
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::operations::condition::Condition;
-use crate::reply::Rejection;
+use crate::reply::{Rejection, excerpt};
 use crate::shards::{Replica, ReplicaPhase, Shard};
 use crate::state::State;
 
@@ -127,7 +127,7 @@ impl State {
     fn lacks_replicas(&self, shard: &Shard) -> Option<String> {
         let spec = &self.shards.sets[&shard.set].spec;
         let (has, asked) = (shard.wanted().count(), spec.replicas as usize);
-        let with = spec.spread.as_ref();
+        let with = spec.spread.as_deref().map(excerpt);
         let with = with.map_or_else(String::new, |label| format!(" with another {label:?}"));
         (has < asked)
             .then(|| format!("it has {has} of {asked} replicas: no other node{with} can host one"))

@@ -1,11 +1,13 @@
-//! That a small command makes no large copies unless admission can tell.
+//! That a small command makes no large copies.
+
+use std::sync::Arc;
 
 use quorate_types::{
     ContenderSpec, GroupSpec, Payload, ShardOrder, ShardSpec, TransferMode, heap_bytes,
 };
 
-use super::world::{World, done, group, node, plain};
-use crate::{Command, RequestKey};
+use super::world::{World, done, group, node, node_spec, plain};
+use crate::{Command, Rejection, RequestKey};
 
 fn requiring(value: &str) -> GroupSpec {
     GroupSpec {
@@ -41,42 +43,74 @@ fn refusals_repeat_only_the_start_of_a_label_from_level_3_on() {
     }
 }
 
-#[test]
-fn a_spec_counts_for_each_shard_that_gets_it() {
-    let mut w = World::new();
-    w.raise(3);
-    let spec = |group| ShardSpec {
+fn create(count: u32, group_spec: GroupSpec) -> Command {
+    Command::CreateShards {
+        set: group("s"),
+        count,
+        spec: of_shards(group_spec),
+    }
+}
+
+fn of_shards(group: GroupSpec) -> ShardSpec {
+    ShardSpec {
         group,
         ..ShardSpec::default()
-    };
-    let create = |spec| Command::CreateShards {
+    }
+}
+
+fn change(spec: GroupSpec) -> ShardOrder {
+    ShardOrder::Change {
         set: group("s"),
-        count: 20,
-        spec,
-    };
-    let change = |spec| Command::SteerShards {
-        order: ShardOrder::Change {
-            set: group("s"),
-            spec,
+        spec: of_shards(spec),
+    }
+}
+
+#[test]
+fn the_specs_of_a_set_are_bounded_together_and_shared() {
+    let mut w = World::new();
+    w.raise(3);
+    let large = requiring(&"x".repeat(60_000));
+    let is_refused = |it: Rejection| it.to_string().contains("all shards' specs");
+    assert!(is_refused(w.apply(create(600, large.clone())).unwrap_err()));
+    done(&w.apply(create(600, plain())));
+    let order = change(large);
+    assert!(is_refused(w.state.preview_shards(&order).unwrap_err()));
+    assert!(is_refused(
+        w.apply(Command::SteerShards { order }).unwrap_err()
+    ));
+    let order = change(requiring(&"x".repeat(1_000)));
+    done(&w.apply(Command::SteerShards { order }));
+    assert_eq!(w.state.stored_specs_bytes() / 600, 64 + 1_008);
+    let spec = |name| &w.group(name).spec;
+    assert!(Arc::strong_count(spec("s/0599")) > 1 && spec("s/0000") == spec("s/0599"));
+}
+
+#[test]
+fn a_host_has_few_labels_and_a_shard_names_only_the_start_of_one() {
+    let mut w = World::new();
+    w.raise(3);
+    done(&w.apply(Command::CreateShards {
+        set: group("s"),
+        count: 1,
+        spec: ShardSpec {
+            spread: Some("x".repeat(100_000)),
+            ..ShardSpec::default()
         },
-    };
-    let large = requiring(&"x".repeat(50_000));
-    let in_labels = |w: &World, command| w.state.copied_bytes(&command) / 50_000;
-    assert_eq!(in_labels(&w, create(spec(large.clone()))), 20);
-    done(&w.apply(create(spec(plain()))));
-    assert_eq!(in_labels(&w, change(spec(large.clone()))), 40);
-    // A shard keeps its own labels, so a change of another field copies them.
-    done(&w.apply(Command::UpdateGroup {
-        group: group("s/0007"),
-        spec: large,
-        expected: None,
     }));
-    let heavier = GroupSpec {
-        weight: 2,
-        ..plain()
-    };
-    assert_eq!(in_labels(&w, change(spec(heavier))), 2);
-    assert_eq!(in_labels(&w, change(spec(plain()))), 0);
+    let (name, shard) = w.state.shards().next().unwrap();
+    let why = w.state.shard_waits_for(name, shard).unwrap();
+    assert!(why.contains("xxx...") && why.len() < 300, "{why}");
+    for (name, labels, fits) in [("a", 500, true), ("b", 1_000, false)] {
+        let mut spec = node_spec(name);
+        spec.labels = (0..labels).map(|it| (it.to_string(), "v".into())).collect();
+        let (session, set, loads) = (w.open_spec(spec), group("s"), Vec::new());
+        let outcome = w.apply(Command::HostShards {
+            session,
+            set,
+            loads,
+        });
+        assert_eq!(outcome.is_ok(), fits);
+    }
 }
 
 #[test]

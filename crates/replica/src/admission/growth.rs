@@ -24,8 +24,7 @@ pub enum Growth {
 }
 
 impl Growth {
-    /// `size` is the command's, with the copies that it makes. Every command is listed, so that the
-    /// compiler asks about each new one.
+    /// Every command is listed, so that the compiler asks about each new one.
     pub(super) fn of(command: &Command, size: u64, state: &State) -> Self {
         // A session remembers its last answer, which may refuse each item.
         let is_large = |items| size as usize + items * ITEM_BYTES as usize >= LARGE_BYTES;
@@ -69,9 +68,9 @@ impl Growth {
             }
             Command::Withdraw { groups, .. } => (Self::Reports, is_large(groups.len())),
             Command::Report { reports, .. } => (Self::Reports, is_large(reports.len())),
-            Command::HostShards { .. } | Command::Operations(OperationCommand::Offer { .. }) => {
-                (Self::Reports, is_large(0))
-            }
+            Command::Operations(OperationCommand::Offer { .. }) => (Self::Reports, is_large(0)),
+            // A new host gets a copy of its node's labels.
+            Command::HostShards { .. } => (Self::Reports, true),
             // These remove something, or change what has a limit of its own.
             Command::CloseSession { .. }
             | Command::RevokeSession { .. }

@@ -19,6 +19,9 @@ const EXHAUSTED_PERCENT: u64 = 87;
 const LAST_PERCENT: u64 = 93;
 /// What the deletion of a leased key adds to the history and to the versions in use.
 pub(crate) const EXPIRY_BYTES: u64 = 384;
+/// Specs and configurations in a snapshot count against this as memory does against its limit.
+/// That leaves half of the largest snapshot to the keys.
+const STORED_SPECS_BYTES_MAX: u64 = 4 << 30;
 /// A vital command stays in the log, and the state may keep its content twice.
 const VITAL_COPIES: u64 = 3;
 
@@ -38,6 +41,17 @@ pub(super) enum Pressure {
     Exhausted,
 }
 
+impl Pressure {
+    fn at_percent(percent: u64) -> Self {
+        match percent {
+            EXHAUSTED_PERCENT.. => Self::Exhausted,
+            CRITICAL_PERCENT.. => Self::Critical,
+            SHORT_PERCENT.. => Self::Short,
+            _ => Self::None,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Memory {
     limit: AtomicU64,
@@ -51,6 +65,7 @@ pub(crate) struct Memory {
     for_leases: AtomicU64,
     /// The same for an election in every group.
     for_elections: AtomicU64,
+    stored_specs: AtomicU64,
     peers: PeerFullness,
     /// Apply lag, which is reported to peers in the same byte as memory use.
     pub(super) lag: Lag,
@@ -65,6 +80,7 @@ impl Memory {
             resident: AtomicU64::new(0),
             for_leases: AtomicU64::new(0),
             for_elections: AtomicU64::new(0),
+            stored_specs: AtomicU64::new(0),
             peers: PeerFullness::default(),
             lag: Lag::default(),
         }
@@ -109,8 +125,17 @@ impl Memory {
         self.for_leases.load(Ordering::Relaxed) + self.for_elections.load(Ordering::Relaxed)
     }
 
-    fn with_reserve(&self) -> u64 {
-        self.in_use() + self.reserved()
+    pub(super) fn note_stored_specs(&self, bytes: u64) {
+        self.stored_specs.store(bytes, Ordering::Relaxed);
+    }
+
+    fn stored_percent(&self) -> u64 {
+        self.stored_specs.load(Ordering::Relaxed) * 100 / STORED_SPECS_BYTES_MAX
+    }
+
+    /// How full this server would be with more data.
+    fn write_percent(&self, more: u64) -> u64 {
+        (self.percent(self.in_use() + self.reserved() + more)).max(self.stored_percent())
     }
 
     fn percent(&self, bytes: u64) -> u64 {
@@ -118,25 +143,13 @@ impl Memory {
     }
 
     pub(super) fn pressure(&self) -> Pressure {
-        self.pressure_at(self.in_use())
-    }
-
-    fn pressure_at(&self, bytes: u64) -> Pressure {
-        match self.percent(bytes) {
-            EXHAUSTED_PERCENT.. => Pressure::Exhausted,
-            CRITICAL_PERCENT.. => Pressure::Critical,
-            SHORT_PERCENT.. => Pressure::Short,
-            _ => Pressure::None,
-        }
+        Pressure::at_percent(self.percent(self.in_use()))
     }
 
     /// The pressure on writes, which every server has to store.
     pub(super) fn write_pressure(&self) -> Pressure {
         self.pressure()
-            .max(
-                self.pressure_at(self.with_reserve())
-                    .min(Pressure::Critical),
-            )
+            .max(Pressure::at_percent(self.write_percent(0)).min(Pressure::Critical))
             .max(match self.peers.highest(Instant::now()) {
                 Fullness::Roomy => Pressure::None,
                 Fullness::Tight => Pressure::Short,
@@ -147,21 +160,21 @@ impl Memory {
     /// Whether a command has to be refused for what it adds. Large ones are refused first, so that
     /// a flood of them leaves room for small ones.
     pub(super) fn lacks_room(&self, growth: Growth, is_large: bool, own_bytes: u64) -> bool {
-        let in_use = match growth {
+        let more = VITAL_COPIES * own_bytes;
+        let percent = match growth {
             Growth::Data if is_large => return self.write_pressure() >= Pressure::Short,
             Growth::Data => return self.write_pressure() >= Pressure::Critical,
-            Growth::Contenders => self.with_reserve(),
+            Growth::Contenders => self.write_percent(more),
             // The reserve is for the elections that they finish.
-            Growth::Reports => self.in_use(),
+            Growth::Reports => self.percent(self.in_use() + more),
             Growth::None => return false,
         };
-        let bytes = in_use + VITAL_COPIES * own_bytes;
-        match self.pressure_at(bytes) {
+        match Pressure::at_percent(percent) {
             Pressure::None | Pressure::Short => false,
             Pressure::Exhausted if is_large => true,
             // One full peer alone must not leave the groups without leaders.
             Pressure::Critical | Pressure::Exhausted => {
-                let own = Fullness::at_percent(self.percent(bytes));
+                let own = Fullness::at_percent(percent);
                 own.max(self.peers.highest(Instant::now())) == Fullness::Full
             }
         }
@@ -175,19 +188,13 @@ impl Memory {
     /// The byte that tells a peer how full memory is.
     pub(crate) fn report(&self) -> u8 {
         let now = Instant::now();
-        (self.peers).encode(Fullness::at_percent(self.percent(self.with_reserve())), now)
-            | self.lag.encode(now)
+        (self.peers).encode(Fullness::at_percent(self.write_percent(0)), now) | self.lag.encode(now)
     }
 
     /// Takes a peer's [`report`](Self::report).
     pub(crate) fn note_report(&self, byte: u8) {
         self.peers.note(byte, Instant::now());
         self.lag.note_report(byte, Instant::now());
-    }
-
-    /// The memory for the copies that one command makes. Each server may admit one at once.
-    pub(super) fn copy_budget(&self) -> usize {
-        self.limit().unwrap_or_else(|| *HOST_BYTES) as usize / 16
     }
 
     /// The memory for vital streams. It stays whole until the last, since leases depend on them.
@@ -214,9 +221,16 @@ impl Memory {
 
     /// Describes a shortage for people.
     pub(crate) fn shortage(&self) -> Option<String> {
-        let own = self.pressure_at(self.with_reserve());
+        let own = Pressure::at_percent(self.write_percent(0));
         if self.write_pressure() > own {
             return Some("another server's or a witness's memory is short".into());
+        }
+        if self.stored_percent() >= SHORT_PERCENT {
+            return Some(format!(
+                "the groups' specs and configurations take {} of {} MiB in a snapshot",
+                self.stored_specs.load(Ordering::Relaxed) >> 20,
+                STORED_SPECS_BYTES_MAX >> 20
+            ));
         }
         let limit = self.limit().filter(|_| own > Pressure::None)?;
         let reserved = match self.reserved() >> 20 {
@@ -283,6 +297,16 @@ mod tests {
             (Pressure::None, Pressure::Critical)
         );
         assert!(memory.shortage().unwrap().contains("183 reserved"));
+    }
+
+    #[test]
+    fn specs_that_fill_a_snapshot_stop_writes_without_a_memory_limit() {
+        let memory = Memory::with_limit(None);
+        memory.note_stored_specs(3_700 << 20);
+        let refused = [Growth::Data, Growth::Contenders, Growth::Reports];
+        let refused = refused.map(|it| memory.lacks_room(it, false, 0));
+        assert_eq!(refused, [true, true, false]);
+        assert!(memory.shortage().unwrap().contains("3700 of 4096 MiB"));
     }
 
     #[test]

@@ -62,22 +62,22 @@ async fn follow_memory(api: &ApiState) {
     }
 }
 
-/// Keeps the reserve for elections up to date.
+/// Keeps the reserve for elections, and the size of the groups in a snapshot, up to date.
 async fn follow_groups(api: &ApiState) {
     let (memory, mut seen) = (&api.calls.admission.memory, None);
     let mut changes = api.publisher.changes();
     loop {
-        if memory.limit().is_none() {
-            sleep(LIMIT_INTERVAL).await;
-            continue;
-        }
         let (began, version) = (Instant::now(), api.publisher.version());
         let revision = version.state.revision();
+        let measure = move || {
+            let state = &version.state;
+            (state.group_keys_bytes_max(), state.stored_specs_bytes())
+        };
         if seen.replace(revision) == Some(revision) {
-            drop(version);
-        } else if let Ok(bytes) = spawn_blocking(move || version.state.group_keys_bytes_max()).await
-        {
-            memory.note_group_keys(bytes);
+            drop(measure);
+        } else if let Ok((keys, specs)) = spawn_blocking(measure).await {
+            memory.note_group_keys(keys);
+            memory.note_stored_specs(specs);
         }
         sleep((began.elapsed() * GROUPS_REST).clamp(GROUPS_INTERVAL, LIMIT_INTERVAL)).await;
         if changes.changed().await.is_err() {

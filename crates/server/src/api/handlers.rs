@@ -205,6 +205,7 @@ impl Api for ServerApi {
             .state
             .read(&caller, freshness, Action::View, None)
             .await?;
+        let _seat = self.state.admit_list(&caller).await?;
         (self.state).check_answer(version.state.nodes().map(|it| &it.spec))?;
         let nodes = version
             .state

@@ -201,6 +201,12 @@ impl ApiState {
         }
     }
 
+    /// Checks that a [`list`] fits in memory.
+    fn check_list(&self, state: &State, wanted: Option<OperationNumber>) -> Result<(), ApiError> {
+        self.check_answer(state.agents())?;
+        self.check_answer(state.operations().filter(|it| Some(it.0) == wanted))
+    }
+
     pub(super) async fn list_operations(
         &self,
         caller: &Caller,
@@ -209,7 +215,8 @@ impl ApiState {
         let version = self
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
-        self.check_answer(version.state.agents())?;
+        let _seat = self.admit_list(caller).await?;
+        self.check_list(&version.state, request.number)?;
         list(&version, request.number)
     }
 
@@ -222,7 +229,8 @@ impl ApiState {
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
         let state = &version.state;
-        self.check_answer(state.agents())?;
+        let _seat = self.admit_list(caller).await?;
+        self.check_list(state, request.number)?;
         self.check_answer(state.known_agents())?;
         let list = list(&version, request.number)?;
         if !state.has_planners() {
@@ -315,6 +323,7 @@ impl ApiState {
             let why = "the servers know no offer of this session, as after a restore";
             return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
         }
+        self.check_answer(version.state.orders_for(session.id).into_iter())?;
         let orders = version.state.orders_with_records(session.id);
         let orders =
             orders.map(|(order, it)| AgentOrder::new(order, it.first_token, it.interruptions > 0));
@@ -414,8 +423,10 @@ impl ApiState {
         let session = request.session;
         let version = self.version_for_agent(caller, &request).await?;
         let state = &version.state;
+        let orders = state.orders_for(session.id);
+        self.check_answer(orders.iter())?;
         Ok(StepOrders {
-            orders: state.orders_for(session.id),
+            orders,
             revision: state.ordered_at(),
         })
     }

@@ -16,7 +16,7 @@ const VITAL: [&str; 12] = [
     "LimitRate",
 ];
 /// How the names of the native API's reads begin.
-const READS: [&str; 6] = ["List", "Get", "Page", "Read", "Explain", "Describe"];
+const READS: [&str; 7] = ["List", "Get", "Page", "Read", "Explain", "Describe", "Take"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {

@@ -5,7 +5,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, Response};
@@ -93,7 +93,10 @@ impl Meter {
         if kind.is_vital() {
             let response = handler(request).await;
             return match intake.check() {
-                Ok(()) => response.map(|body| hold(body, intake)),
+                Ok(()) if is_stream || kind == Kind::KeepAlive => {
+                    response.map(|body| hold(body, intake))
+                }
+                Ok(()) => response.map(|body| hold(self.download(body, kind, is_grpc), intake)),
                 Err(refusal) => refuse(refusal),
             };
         }
@@ -183,14 +186,19 @@ impl Meter {
     }
 
     fn download(self: Arc<Self>, body: Body, kind: Kind, is_grpc: bool) -> Body {
-        Body::new(Download {
+        let mut download = Download {
+            first: None,
             paced: Paced::new(Arc::clone(&self.lane)),
             needs_turn: false,
             meter: self,
             body,
             kind,
             is_grpc,
-        })
+        };
+        if is_grpc && matches!(kind, Kind::Read | Kind::Vital) {
+            download.encode_first();
+        }
+        Body::new(download)
     }
 }
 
@@ -208,6 +216,7 @@ fn hold(body: Body, intake: SharedIntake) -> Body {
 
 /// A response's body.
 struct Download {
+    first: Option<Result<Frame<Bytes>, axum::Error>>,
     body: Body,
     meter: Arc<Meter>,
     kind: Kind,
@@ -231,6 +240,16 @@ impl AsRef<[u8]> for Piece {
 }
 
 impl Download {
+    /// The connection asks for a frame only once it can send. Until it is encoded, an answer has no
+    /// known size, and would wait uncounted.
+    fn encode_first(&mut self) {
+        let mut cx = Context::from_waker(Waker::noop());
+        match Pin::new(&mut *self).poll_frame(&mut cx) {
+            Poll::Ready(Some(first)) => self.first = Some(first),
+            Poll::Ready(None) | Poll::Pending => self.needs_turn = false,
+        }
+    }
+
     /// A stream is reset instead, since it may be in the middle of a message. Clients then resume.
     fn refuse(&mut self, refusal: Refusal) -> Result<Frame<Bytes>, axum::Error> {
         self.paced.discard(std::mem::take(&mut self.body));
@@ -257,6 +276,9 @@ impl HttpBody for Download {
 
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
         let this = self.get_mut();
+        if let Some(first) = this.first.take() {
+            return Poll::Ready(Some(first));
+        }
         if std::mem::replace(&mut this.needs_turn, true) {
             ready!(this.paced.poll_turn(cx));
         }
@@ -284,7 +306,7 @@ impl HttpBody for Download {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        self.first.is_none() && self.body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {

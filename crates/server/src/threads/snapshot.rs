@@ -126,7 +126,14 @@ impl SnapshotWorker {
             return Ok(());
         }
         let write = |to: &mut dyn Write| quorate_codec::write_snapshot(&meta, &state, to);
-        let bytes = self.store.save_written(stored(&meta), write)?;
+        let bytes = match self.store.save_written(stored(&meta), write) {
+            // All servers would stop, and again at their start, so nobody could delete anything.
+            Err(error @ StorageError::SnapshotTooLarge { .. }) => {
+                tracing::error!(%error, "saving no more snapshots: delete data, then restart");
+                return Ok(());
+            }
+            saved => saved?,
+        };
         drop(state);
         self.metrics.snapshot_seconds.record(begun.elapsed());
         self.metrics.snapshots_saved.increment(1);

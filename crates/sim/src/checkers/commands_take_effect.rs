@@ -105,7 +105,7 @@ impl Step<'_> {
                 };
                 let name = node.as_ref().map(|spec| &spec.name);
                 let filed = name.and_then(|name| after.node(name));
-                let is_filed = filed.map(|node| &node.spec) == node.as_ref();
+                let is_filed = filed.map(|node| &*node.spec) == node.as_ref();
                 (opened.ttl_ms != *ttl_ms || opened.node.as_ref() != name || !is_filed)
                     .then_some("the session differs from what was asked")
             }

@@ -1,0 +1,20 @@
+//! Refuses an answer before it is built, if its copy of the state would not fit in memory.
+
+use quorate_types::heap_bytes;
+use quorate_wire::api::ApiError;
+use serde::Serialize;
+
+use super::{ApiState, refusal};
+use crate::admission::answer_copies;
+
+impl ApiState {
+    /// Checks that an answer with these parts fits, as a copy and encoded.
+    pub(super) fn check_answer(
+        &self,
+        parts: impl Iterator<Item = impl Serialize>,
+    ) -> Result<(), ApiError> {
+        let bytes: usize = parts.map(|it| heap_bytes(&it)).sum();
+        let checked = (self.calls.admission).check_answer((1 + answer_copies()) * bytes);
+        checked.map_err(refusal::of)
+    }
+}
