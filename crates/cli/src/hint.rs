@@ -167,7 +167,7 @@ fn hint_of_fault(fault: KvFault, kind: &ErrorKind) -> Option<&'static str> {
         KvFault::Unreachable => UNREACHABLE,
         KvFault::Unsupported => "the servers do not support this; are they of this version?",
         _ if *kind == ErrorKind::Retry => {
-            "a majority of the servers must run and reach each other: `quorate status` shows them"
+            "`quorate status` shows overload, short memory, and whether a majority of the servers runs"
         }
         _ => return None,
     };

@@ -16,6 +16,11 @@ pub enum TimeError {
     /// It counts months or years.
     #[error("`{0}` is ambiguous, because months and years differ in length: write days")]
     Calendar(String),
+    /// It has a comma within a number.
+    #[error(
+        "`{0}` is ambiguous, because a comma may mark decimals or thousands: write 1.5 or 1500"
+    )]
+    Comma(String),
     /// It is below zero.
     #[error("`{0}` is negative")]
     Negative(String),
@@ -40,6 +45,10 @@ pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
         && seconds.checked_mul(1_000).is_some()
     {
         return Ok(Duration::from_secs(seconds));
+    }
+    let has_comma = |it: &[u8]| matches!(it, [b'0'..=b'9', b',', b'0'..=b'9']);
+    if text.as_bytes().windows(3).any(has_comma) && !text.contains(':') {
+        return Err(TimeError::Comma(text.to_owned()));
     }
     // `10:30` could be hours or minutes, so the parser's clock notation is left out.
     let span = trimmed.parse::<Span>().ok().filter(|_| !text.contains(':'));
@@ -109,6 +118,7 @@ mod tests {
             ("18446744073709551615", "not a time"),
             ("2 months", "differ in length"),
             ("-1s", "negative"),
+            ("1,000s", "decimals or thousands"),
         ] {
             let error = parse_duration(text).unwrap_err().to_string();
             assert!(error.contains(why), "{error}");
