@@ -4,6 +4,7 @@
 //! are in `api` and `etcd`.
 
 mod console;
+mod gzip;
 mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
@@ -51,7 +52,7 @@ use self::read_ahead::{Ledger, ReadAhead};
 pub(crate) use self::send_away::Connection;
 use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
-use self::socket::Socket;
+use self::socket::{MemoryGuard, Socket};
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
@@ -126,6 +127,10 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 Some(read_ahead) => request.map(|body| read_ahead.wrap(body)),
                 None => request,
             };
+            let request = match gzip::is_used(request.headers()) {
+                true => request.map(gzip::inflated),
+                false => request,
+            };
             Box::pin(async move {
                 let response = match &routes.gate {
                     Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
@@ -137,7 +142,8 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 }
             })
         };
-        if kind.is_vital() {
+        // A connection takes memory too.
+        if kind.is_vital() && !self.routes.admission.is_at_limit() {
             self.slot.protect();
         }
         // Probes, polls and the console would drown the calls that people look for.
@@ -307,6 +313,7 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
+    let guard = MemoryGuard::new(&routes.admission, &slot);
     let service = |principal| Service {
         principal,
         connection,
@@ -323,7 +330,7 @@ async fn serve(
                 delay_redial.await;
             }
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(Socket::new(stream, pacer, place), service(principal)).await
+            serve_http(Socket::new(stream, pacer, place, guard), service(principal)).await
         }
         None => {
             let mut first = [0; 3];
@@ -334,7 +341,7 @@ async fn serve(
                 delay_redial.await;
             }
             let principal = crate::tls::anonymous();
-            serve_http(Socket::new(stream, pacer, place), service(principal)).await
+            serve_http(Socket::new(stream, pacer, place, guard), service(principal)).await
         }
     }
 }

@@ -367,6 +367,7 @@ impl Api for ServerApi {
             .await?;
         let _seat = self.state.admit_list(&caller).await?;
         let state = &version.state;
+        self.state.check_answer(state.grants())?;
         let roles = state.grants().filter_map(|(user, grant)| {
             // Other names belong to users of the key space alone.
             let user = Principal::new(user).ok()?;

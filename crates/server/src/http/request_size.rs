@@ -1,7 +1,7 @@
 //! Tells a request's size from its pieces, before it is complete or inflated.
 
 /// What gRPC puts before a message: whether it is compressed, and its length.
-const PREFIX_BYTES: usize = 5;
+pub(super) const PREFIX_BYTES: usize = 5;
 
 #[derive(Default)]
 pub(super) struct RequestSize {
