@@ -30,7 +30,7 @@ use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use self::backlog::BACKLOG;
-pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake};
+pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
 use self::memory::{Memory, Pressure};
 use crate::clock;
 use crate::metrics::Metrics;
@@ -323,16 +323,6 @@ impl Admission {
         self.memory.is_at_limit_with(0)
     }
 
-    /// Whether a connection may go on after a large read. One that may not counts as closed.
-    pub(crate) fn takes_bulk_data(&self, is_vital: impl FnOnce() -> bool) -> bool {
-        let has_room = !self.memory.is_full() || !self.is_at_limit() && is_vital();
-        if !has_room {
-            self.metrics.http_limit_closures.increment(1);
-            lock(&self.shares[Class::BulkWrites as usize].strain).note(clock::now(), None);
-        }
-        has_room
-    }
-
     /// Whether clients have much left to read.
     pub(crate) fn has_backlog(&self) -> bool {
         self.memory.unsent() >= UNSENT_BYTES_MAX
@@ -594,16 +584,6 @@ mod tests {
         assert!(admission.reserve(200 << 20).is_err() && admission.reserve(1_000).is_ok());
         drop(first);
         assert!(admission.reserve(200 << 20).is_ok() && admission.check_answer(400 << 20).is_err());
-    }
-
-    #[tokio::test]
-    async fn full_memory_closes_senders_of_bulk_data_and_vital_ones_last() {
-        let (admission, _) = start();
-        for (used_mib, taken) in [(910, [true; 2]), (930, [false, true]), (960, [false; 2])] {
-            admission.memory.note(used_mib << 20);
-            let takes = |is_vital| admission.takes_bulk_data(|| is_vital);
-            assert_eq!([false, true].map(takes), taken);
-        }
     }
 
     #[tokio::test]

@@ -52,7 +52,7 @@ use self::read_ahead::{Ledger, ReadAhead};
 pub(crate) use self::send_away::Connection;
 use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
-use self::socket::{MemoryGuard, Socket};
+use self::socket::Socket;
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
@@ -127,8 +127,14 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 Some(read_ahead) => request.map(|body| read_ahead.wrap(body)),
                 None => request,
             };
+            // Other requests count inflated for as long as their call lasts.
+            let admission = is_stream.then(|| Arc::clone(&routes.admission));
+            let check_inflated = move |bytes| match &admission {
+                Some(admission) => admission.check_inflated(bytes),
+                None => Ok(()),
+            };
             let request = match gzip::is_used(request.headers()) {
-                true => request.map(gzip::inflated),
+                true => request.map(|body| gzip::inflated(body, check_inflated)),
                 false => request,
             };
             Box::pin(async move {
@@ -313,7 +319,6 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
-    let guard = MemoryGuard::new(&routes.admission, &slot);
     let service = |principal| Service {
         principal,
         connection,
@@ -330,7 +335,7 @@ async fn serve(
                 delay_redial.await;
             }
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(Socket::new(stream, pacer, place, guard), service(principal)).await
+            serve_http(Socket::new(stream, pacer, place), service(principal)).await
         }
         None => {
             let mut first = [0; 3];
@@ -341,7 +346,7 @@ async fn serve(
                 delay_redial.await;
             }
             let principal = crate::tls::anonymous();
-            serve_http(Socket::new(stream, pacer, place, guard), service(principal)).await
+            serve_http(Socket::new(stream, pacer, place), service(principal)).await
         }
     }
 }

@@ -22,6 +22,7 @@ use crate::contact::{self, Contact};
 use crate::data::boot::{self, BootError, Booted, SharedDataDir};
 use crate::etcd::{self, Etcd};
 use crate::history::{self, History};
+use crate::http::limits::listen;
 use crate::http::{self, ClientListener, Clients, Routes};
 use crate::membership::{self, Known, Roster};
 use crate::metrics::Metrics;
@@ -134,7 +135,7 @@ impl Listeners {
     /// [`StartError::Listen`]: choose another address, or stop the process that uses it.
     pub fn bind(config: &ServerConfig) -> Result<Self, StartError> {
         let bind = |whom, field, address: SocketAddr| {
-            TcpListener::bind(address).map_err(|source| StartError::Listen {
+            listen(address).map_err(|source| StartError::Listen {
                 whom,
                 address,
                 field,

@@ -213,6 +213,35 @@ async fn unread_answers_of_native_reads_stay_within_the_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_connection_with_unread_answers_gets_no_more_calls() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let (sender, mut unread) = (limited.connect().await, Vec::new());
+    let url = format!("http://{}/metrics", limited.address);
+    loop {
+        let head = http::Request::get(&url).body(()).unwrap();
+        let sent = sender
+            .clone()
+            .ready()
+            .await
+            .unwrap()
+            .send_request(head, true);
+        let response = sent.unwrap().0.await.unwrap();
+        if response.status() == 429 {
+            break;
+        }
+        unread.push(response);
+        assert!(unread.len() < 10_000);
+    }
+    let mut other = limited.connect().await;
+    let head = http::Request::get(&url).body(()).unwrap();
+    let scraped = other.send_request(head, true).unwrap().0.await.unwrap();
+    assert_eq!(scraped.status(), 200);
+    limited.assert_within_limit();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_native_list_of_empty_entries_is_refused_before_it_is_decoded() {
     let Some(limited) = Limited::start().await else {
         return;

@@ -30,6 +30,10 @@ impl Backlog {
         Queued(Arc::clone(self), bytes)
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.bytes.load(Ordering::Acquire) == 0
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.bytes.load(Ordering::Acquire) >= FULL_BYTES
     }

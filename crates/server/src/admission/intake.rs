@@ -14,12 +14,27 @@ use super::{Admission, Counted};
 /// How many times its size a native request can take once it is decoded: a label of a few bytes
 /// becomes two strings in a map.
 pub(crate) const DECODED_COPIES: u64 = 12;
+/// A request below this size counts as part of its call.
+pub(crate) const SMALL_BYTES: usize = 2 << 10;
 /// A connection may hold this much even if the budget has shrunk below what others hold.
 const ASSURED_BYTES: usize = 32 << 10;
 /// What a keep-alive takes until it is answered.
 const RENEWAL_BYTES: usize = 1 << 10;
 
 impl Admission {
+    fn can_decode(&self, bytes: usize) -> bool {
+        !(self.memory).is_at_limit_with(bytes as u64 * (1 + DECODED_COPIES))
+    }
+
+    /// Checks a stream's message again once it is inflated. Compressed, it waited in little memory,
+    /// and so may thousands of others.
+    pub(crate) fn check_inflated(&self, bytes: usize) -> Result<(), Refusal> {
+        match bytes < SMALL_BYTES || self.can_decode(bytes) {
+            true => Ok(()),
+            false => Err(self.refuse(Class::BulkWrites)),
+        }
+    }
+
     /// Reserves memory for one keep-alive from the budget that all streams share. `None` if full.
     pub(crate) fn try_renewal(&self) -> Option<Counted> {
         let counted = Counted::add(&self.renewal_bytes, RENEWAL_BYTES);
@@ -94,9 +109,9 @@ impl Intake {
 
     /// Refuses a stream's message, as the last resort, if there is no room to decode it.
     pub(crate) fn check_decoding(&self, bytes: usize) -> Result<(), Refusal> {
-        match (self.admission.memory).is_at_limit_with(bytes as u64 * (1 + DECODED_COPIES)) {
-            true => Err(self.refuse()),
-            false => Ok(()),
+        match self.admission.can_decode(bytes) {
+            true => Ok(()),
+            false => Err(self.refuse()),
         }
     }
 

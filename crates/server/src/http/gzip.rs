@@ -8,21 +8,31 @@ use axum::http::HeaderMap;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use flate2::bufread::GzDecoder;
 use futures_util::{StreamExt, stream};
+use quorate_replica::Refusal;
 use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tonic::Status;
 
 use super::request_size::PREFIX_BYTES;
+use crate::etcd::of_refused_stream;
 
 pub(super) fn is_used(headers: &HeaderMap) -> bool {
     headers.get("grpc-encoding").is_some_and(|it| it == "gzip")
 }
 
-/// The same messages, none of them compressed.
-pub(super) fn inflated(body: Body) -> Body {
+/// The same messages, none of them compressed. `check` gets the size of each, and may end them.
+pub(super) fn inflated(
+    body: Body,
+    check: impl Fn(usize) -> Result<(), Refusal> + Send + 'static,
+) -> Body {
     let state = (body.into_data_stream(), BytesMut::new());
-    Body::from_stream(stream::try_unfold(state, async |(mut body, mut buffer)| {
+    let messages = stream::try_unfold(state, async |(mut body, mut buffer)| {
         let message = next_message(&mut body, &mut buffer).await?;
-        Ok::<_, axum::Error>(message.map(|it| (it, (body, buffer))))
+        Ok(message.map(|it| (it, (body, buffer))))
+    });
+    Body::from_stream(messages.map(move |message: Result<Bytes, axum::Error>| {
+        let message = message?;
+        let checked = check(message.len()).map_err(|it| axum::Error::new(of_refused_stream(it)));
+        checked.map(|()| message)
     }))
 }
 
@@ -102,7 +112,11 @@ mod tests {
     async fn read(bytes: &[u8], piece: usize) -> Result<Bytes, String> {
         let pieces = Vec::from_iter(bytes.chunks(piece).map(Bytes::copy_from_slice));
         let body = Body::from_stream(stream::iter(pieces).map(Ok::<_, Infallible>));
-        let read = axum::body::to_bytes(inflated(body), usize::MAX).await;
+        let check = |bytes| match bytes {
+            ..1_000 => Ok(()),
+            _ => Err(Refusal::Overloaded { retry_after_ms: 1 }),
+        };
+        let read = axum::body::to_bytes(inflated(body, check), usize::MAX).await;
         read.map_err(|error| Status::from_error(error.into()).message().to_owned())
     }
 
@@ -120,6 +134,7 @@ mod tests {
         for (content, why) in [
             ([zipped(b"key"), zipped(b"value")].concat(), "in one"),
             (zipped(b"key")[..12].to_vec(), "not gzip"),
+            (zipped(&[0; 1_000]), "too many requests"),
             (zipped(&vec![0; MESSAGE_BYTES_MAX + 1]), "too large"),
         ] {
             let error = read(&framed(1, &content), 1_000).await.unwrap_err();

@@ -26,6 +26,9 @@ pub(super) enum Kind {
     KeepAlive,
     /// Changes nothing, so a refusal may replace its answer.
     Read,
+    /// A read that monitoring needs under overload. It is refused only to a client that does not
+    /// read its answers.
+    Scrape,
     /// A read with many answers, which may be ended between two of them.
     Stream,
     /// Like [`Other`](Self::Other), but waits for a later call, which must still find room.
@@ -59,6 +62,7 @@ impl Kind {
                 Self::Waiter
             }
             ("/v3electionpb.Election", "Leader") => Self::Read,
+            ("", "metrics") => Self::Scrape,
             _ if ["/leader/", "/record/", "/api/"]
                 .iter()
                 .any(|it| path.starts_with(it)) =>
@@ -92,7 +96,8 @@ mod tests {
     #[test]
     fn only_native_calls_that_change_nothing_may_lose_their_answer() {
         let native = || CALLS.iter().filter(|it| it.0.starts_with("/quorate."));
-        for (path, needs) in native().filter(|it| !it.0.ends_with("ListAccess")) {
+        let needs_more = |path: &str| path.ends_with("ListAccess") || path.ends_with("TakeShards");
+        for (path, needs) in native().filter(|it| !needs_more(it.0)) {
             if matches!(Kind::of(path), Kind::Read | Kind::Stream) {
                 assert_eq!(*needs, Needs::Role(Action::View), "{path}");
             }

@@ -2,6 +2,7 @@
 //! of `h2` are made for browsers, and close the connections of healthy gRPC clients.
 
 use std::error::Error;
+use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
 use hyper_util::rt::{TokioExecutor, TokioTimer};
@@ -13,6 +14,8 @@ const CONNECTIONS_MAX: u64 = 16_384;
 pub(crate) const PROBE_CONNECTIONS_MAX: usize = 32;
 /// File descriptors that clients cannot take: for the log, snapshots, peers and probes.
 const FILES_RESERVED: u64 = 512;
+/// Connections that wait to be accepted. Further ones are delayed by a second or more.
+const BACKLOG: i32 = 1_024;
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 const HEADER_BYTES_MAX: u32 = 32 * 1024;
 /// Maximum number of calls on one connection. A client may have thousands of calls waiting on its
@@ -34,6 +37,12 @@ pub(super) const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
     "waiting requests on streams and unread answers take an eighth of the memory, and it has the most"
 )]
 pub(super) struct TooManyUnread;
+
+pub(crate) fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let listener = TcpListener::bind(address)?;
+    rustix::net::listen(&listener, BACKLOG)?;
+    Ok(listener)
+}
 
 /// How many clients fit beside the files that the server needs itself.
 pub(crate) fn connections_max() -> usize {

@@ -89,18 +89,30 @@ impl Meter {
             Kind::KeepAlive => drop(request.extensions_mut().insert(intake.clone())),
             _ => {}
         }
-        let request = request.map(|body| self.upload(body, &intake, kind, is_stream, is_grpc));
+        let ((head, body), mut paced) = (request.into_parts(), Paced::new(Arc::clone(&self.lane)));
+        // JSON has no prefixes that announce the sizes of a stream's messages.
+        let body = if is_stream && !is_grpc {
+            Body::new(body)
+        } else {
+            let mut upload = self.upload(body, &intake, kind, is_stream, is_grpc);
+            if !kind.is_vital()
+                && let Err(refusal) = paced.await_turn(|cx| upload.count_early(cx)).await
+            {
+                return refuse(refusal);
+            }
+            Body::new(upload)
+        };
+        let request = Request::from_parts(head, body);
         if kind.is_vital() {
             let response = handler(request).await;
             return match intake.check() {
                 Ok(()) if is_stream || kind == Kind::KeepAlive => {
                     response.map(|body| hold(body, intake))
                 }
-                Ok(()) => response.map(|body| hold(self.download(body, kind, is_grpc), intake)),
+                Ok(()) => response.map(|body| self.download(body, Some(intake), kind, is_grpc)),
                 Err(refusal) => refuse(refusal),
             };
         }
-        let paced = Paced::new(Arc::clone(&self.lane));
         let handled = INTAKE.scope(intake.clone(), handler(request));
         let handled = BACKLOG.scope(Arc::clone(&self.backlog), handled);
         let (mut head, body) = paced.run(handled).await.into_parts();
@@ -110,7 +122,8 @@ impl Meter {
         if let Err(refusal) = intake.check().and_then(|()| self.check_answer(kind, bytes)) {
             return refuse(refusal);
         }
-        Response::from_parts(head, self.download(body, kind, is_grpc))
+        let call = (kind != Kind::Stream).then_some(intake);
+        Response::from_parts(head, self.download(body, call, kind, is_grpc))
     }
 
     fn begin(self: &Arc<Self>, kind: Kind, is_stream: bool) -> Result<Intake, Refusal> {
@@ -132,7 +145,9 @@ impl Meter {
         let (budget, account) = match kind {
             Kind::Vital | Kind::KeepAlive => (Budget::VitalRequests, &self.vital_bytes),
             Kind::Waiter => (Budget::Other, &self.waiter_bytes),
-            Kind::Read | Kind::Stream | Kind::Other => (Budget::Other, &self.request_bytes),
+            Kind::Read | Kind::Scrape | Kind::Stream | Kind::Other => {
+                (Budget::Other, &self.request_bytes)
+            }
         };
         Intake::new(&self.admission, budget, account)
     }
@@ -144,16 +159,14 @@ impl Meter {
         kind: Kind,
         is_stream: bool,
         is_grpc: bool,
-    ) -> Body {
+    ) -> Upload {
         let intake = match is_stream {
             false => call.clone(),
             // Its messages count apart from the call, one after the other.
-            true if is_grpc => SharedIntake::new(self.request_intake(kind)),
-            // JSON has no prefixes that announce their sizes.
-            true => return Body::new(body),
+            true => SharedIntake::new(self.request_intake(kind)),
         };
         let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
-        Body::new(Upload::new(body, intake, is_grpc, is_stream, turns))
+        Upload::new(body, intake, is_grpc, is_stream, turns)
     }
 
     fn check_answer(self: &Arc<Self>, kind: Kind, bytes: usize) -> Result<(), Refusal> {
@@ -165,7 +178,8 @@ impl Meter {
                 let is_heavy = self.has_many_calls() || bytes >= LARGE_PIECE_BYTES;
                 admission.check_stream(is_heavy && admission.has_backlog())
             }
-            Kind::Vital | Kind::KeepAlive | Kind::Waiter | Kind::Other => Ok(()),
+            Kind::Scrape if !self.backlog.is_empty() => admission.check_answer(COUNTED_BYTES),
+            Kind::Scrape | Kind::Vital | Kind::KeepAlive | Kind::Waiter | Kind::Other => Ok(()),
         }
     }
 
@@ -182,12 +196,19 @@ impl Meter {
 
     /// Meters the answers of a watch on a WebSocket.
     pub(crate) fn stream(self: Arc<Self>, body: Body) -> Body {
-        self.download(body, Kind::Stream, false)
+        self.download(body, None, Kind::Stream, false)
     }
 
-    fn download(self: Arc<Self>, body: Body, kind: Kind, is_grpc: bool) -> Body {
+    fn download(
+        self: Arc<Self>,
+        body: Body,
+        call: Option<SharedIntake>,
+        kind: Kind,
+        is_grpc: bool,
+    ) -> Body {
         let mut download = Download {
             first: None,
+            _call: call,
             paced: Paced::new(Arc::clone(&self.lane)),
             needs_turn: false,
             meter: self,
@@ -195,7 +216,7 @@ impl Meter {
             kind,
             is_grpc,
         };
-        if is_grpc && matches!(kind, Kind::Read | Kind::Vital) {
+        if matches!(kind, Kind::Read | Kind::Scrape | Kind::Vital) {
             download.encode_first();
         }
         Body::new(download)
@@ -206,7 +227,7 @@ tokio::task_local! {
     static INTAKE: SharedIntake;
 }
 
-/// Keeps a vital call counted for as long as it answers.
+/// Keeps a vital stream counted for as long as it answers.
 fn hold(body: Body, intake: SharedIntake) -> Body {
     Body::new(body.map_err(move |error| {
         let _intake = &intake;
@@ -217,6 +238,8 @@ fn hold(body: Body, intake: SharedIntake) -> Body {
 /// A response's body.
 struct Download {
     first: Option<Result<Frame<Bytes>, axum::Error>>,
+    /// A call counts while its answer waits for the client, however small that is.
+    _call: Option<SharedIntake>,
     body: Body,
     meter: Arc<Meter>,
     kind: Kind,
@@ -310,6 +333,9 @@ impl HttpBody for Download {
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+        let first = self.first.iter().flatten().filter_map(Frame::data_ref);
+        let first = first.map(|it| it.len() as u64).sum::<u64>();
+        (self.body.size_hint().exact())
+            .map_or_else(SizeHint::new, |rest| SizeHint::with_exact(first + rest))
     }
 }

@@ -183,6 +183,8 @@ pub(super) struct Paced {
     is_urgent: bool,
     /// Only time after a wait is charged to the lane.
     has_waited: bool,
+    /// It has a turn that it has not used.
+    has_turn: bool,
 }
 
 impl Paced {
@@ -192,12 +194,16 @@ impl Paced {
             ticket: None,
             is_urgent: false,
             has_waited: false,
+            has_turn: false,
         }
     }
 
     /// Ready once the task may work. Follow it by [`timed`](Self::timed) or
     /// [`charge`](Self::charge).
     pub(super) fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
+        if std::mem::take(&mut self.has_turn) {
+            return Poll::Ready(());
+        }
         let Lane { pacer, id, .. } = &*self.lane;
         let has_time = pacer.has_time();
         self.has_waited = self.ticket.is_some();
@@ -221,6 +227,22 @@ impl Paced {
             pacer.congestion.notify_one();
         }
         Poll::Pending
+    }
+
+    /// Waits for a turn, and leaves it to [`run`](Self::run). `meanwhile` may end the wait.
+    pub(super) async fn await_turn<E>(
+        &mut self,
+        mut meanwhile: impl FnMut(&mut Context<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        poll_fn(|cx| {
+            self.has_turn = self.poll_turn(cx).is_ready();
+            if self.has_turn {
+                return Poll::Ready(Ok(()));
+            }
+            meanwhile(cx)?;
+            Poll::Pending
+        })
+        .await
     }
 
     /// Polls `work` only in this task's turns.

@@ -78,10 +78,6 @@ pub(super) struct Slot {
 }
 
 impl Slot {
-    pub(super) fn is_protected(&self) -> bool {
-        !self.slots.lock().contains_key(&self.serial)
-    }
-
     /// Exempts the connection from eviction.
     pub(super) fn protect(&self) {
         self.slots.lock().remove(&self.serial);

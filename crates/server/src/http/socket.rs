@@ -2,7 +2,7 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
@@ -10,8 +10,6 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::pacer::{Paced, Pacer};
-use super::slots::Slot;
-use crate::admission::Admission;
 
 /// The bytes of one turn. A connection with only keep-alives hardly ever needs another.
 const TURN_BYTES: usize = 128 << 10;
@@ -23,34 +21,6 @@ const READING_TIME_MAX: Duration = Duration::from_micros(500);
 const FULL_READ_BYTES: usize = 1 << 10;
 /// What a new connection may move before its first turn. Hundreds may open at once.
 const FIRST_BYTES: usize = 16 << 10;
-/// A read of this size is bulk data.
-const BULK_READ_BYTES: usize = 4 << 10;
-
-/// The last defence of the memory. HTTP/2 buffers a request before its call can count or refuse it,
-/// and thousands of connections do so at once.
-pub(super) struct MemoryGuard {
-    admission: Arc<Admission>,
-    /// A WebSocket outlives it.
-    slot: Weak<Slot>,
-}
-
-impl MemoryGuard {
-    pub(super) fn new(admission: &Arc<Admission>, slot: &Arc<Slot>) -> Self {
-        Self {
-            admission: Arc::clone(admission),
-            slot: Arc::downgrade(slot),
-        }
-    }
-
-    /// An error closes the connection.
-    fn check(&self, read_bytes: usize) -> io::Result<()> {
-        let is_vital = || self.slot.upgrade().is_none_or(|it| it.is_protected());
-        match read_bytes < BULK_READ_BYTES || self.admission.takes_bulk_data(is_vital) {
-            true => Ok(()),
-            false => Err(io::ErrorKind::OutOfMemory.into()),
-        }
-    }
-}
 
 struct Direction {
     paced: Paced,
@@ -75,18 +45,12 @@ pub(super) struct Socket<S> {
     writing: Direction,
     /// Since when the connection has read without a break.
     reads_since: Option<Instant>,
-    guard: MemoryGuard,
     /// The socket owns its place, because a WebSocket outlives its HTTP connection.
     _place: OwnedSemaphorePermit,
 }
 
 impl<S> Socket<S> {
-    pub(super) fn new(
-        stream: S,
-        pacer: &Arc<Pacer>,
-        place: OwnedSemaphorePermit,
-        guard: MemoryGuard,
-    ) -> Self {
+    pub(super) fn new(stream: S, pacer: &Arc<Pacer>, place: OwnedSemaphorePermit) -> Self {
         let direction = || Direction {
             paced: Paced::new(pacer.lane()),
             left: FIRST_BYTES,
@@ -96,7 +60,6 @@ impl<S> Socket<S> {
             reading: direction(),
             writing: direction(),
             reads_since: None,
-            guard,
             _place: place,
         }
     }
@@ -119,9 +82,6 @@ impl<S: AsyncRead + Unpin> AsyncRead for Socket<S> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
         let read = buffer.filled().len() - before;
-        self.guard
-            .check(read)
-            .inspect_err(|_| buffer.set_filled(before))?;
         self.reading.left = self.reading.left.saturating_sub(read);
         self.reads_since = since.or_else(|| (read >= FULL_READ_BYTES).then(Instant::now));
         Poll::Ready(Ok(()))

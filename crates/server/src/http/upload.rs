@@ -14,13 +14,11 @@ use tokio::time::Sleep;
 use super::meter::Polled;
 use super::pacer::Paced;
 use super::request_size::RequestSize;
-use crate::admission::{DECODED_COPIES, Intake};
+use crate::admission::{DECODED_COPIES, Intake, SMALL_BYTES};
 use crate::etcd;
 
 /// What a call takes beside its request.
 pub(super) const CALL_BYTES: usize = 8 << 10;
-/// A request below this size is covered by [`CALL_BYTES`].
-const SMALL_BYTES: usize = 2 << 10;
 /// A client that stops in the middle of a large request must not keep its memory.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// A vital message of this size is decoded in turns with other work, at about this speed.
@@ -72,8 +70,8 @@ pub(super) struct Upload {
     deadline: Option<Pin<Box<Sleep>>>,
     /// Only for a vital call, whose handler is not paced.
     turns: Option<Paced>,
-    /// A frame that was read, and waits for the pacer's turn.
-    held: Option<Piece>,
+    /// What was read, and waits for the pacer's turn.
+    held: Option<Result<Piece, axum::Error>>,
 }
 
 impl Upload {
@@ -93,6 +91,18 @@ impl Upload {
             turns,
             held: None,
         }
+    }
+
+    /// Counts the request by its first frame, before its handler has a turn. HTTP/2 buffers the
+    /// other frames meanwhile, and thousands of connections may do so.
+    pub(super) fn count_early(&mut self, cx: &mut Context<'_>) -> Result<(), Refusal> {
+        if self.held.is_none()
+            && !self.body.is_end_stream()
+            && let Poll::Ready(first) = self.poll_counted(cx)
+        {
+            self.held = first;
+        }
+        self.intake.check()
     }
 
     /// How many times its size a message takes.
@@ -160,7 +170,7 @@ impl HttpBody for Upload {
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
         let this = self.get_mut();
         let (frame, completed) = match this.held.take() {
-            Some(held) => held,
+            Some(held) => held?,
             None => match ready!(this.poll_counted(cx)?) {
                 Some(counted) => counted,
                 None => return Poll::Ready(None),
@@ -168,7 +178,7 @@ impl HttpBody for Upload {
         };
         if let Some(turns) = this.turns.as_mut().filter(|_| completed >= PACED_BYTES) {
             if turns.poll_turn(cx).is_pending() {
-                this.held = Some((frame, completed));
+                this.held = Some(Ok((frame, completed)));
                 return Poll::Pending;
             }
             turns.charge(Duration::from_nanos(
