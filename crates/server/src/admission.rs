@@ -319,6 +319,10 @@ impl Admission {
         self.memory.pressure() == Pressure::Exhausted
     }
 
+    pub(crate) fn is_full(&self) -> bool {
+        self.memory.is_full()
+    }
+
     pub(crate) fn is_at_limit(&self) -> bool {
         self.memory.is_at_limit_with(0)
     }

@@ -322,7 +322,11 @@ async fn serve(
     let service = |principal| Service {
         principal,
         connection,
-        meter: Meter::new(Arc::clone(&routes.admission), pacer),
+        meter: Meter::new(
+            Arc::clone(&routes.admission),
+            pacer,
+            Arc::clone(&read_ahead),
+        ),
         slot,
         read_ahead,
         routes: Arc::clone(&routes),
@@ -367,7 +371,7 @@ where
         connection.await
     };
     let served = PolledLast::new(exceeded.run_until_cancelled(serving)).await;
-    served.unwrap_or_else(|| Err(limits::TooManyUnread.into()))
+    served.unwrap_or_else(|| Err(limits::HoldsTooMuch.into()))
 }
 
 /// All routes of the client port.

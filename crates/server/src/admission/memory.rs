@@ -180,6 +180,10 @@ impl Memory {
         }
     }
 
+    pub(super) fn is_full(&self) -> bool {
+        Fullness::at_percent(self.percent(self.in_use())) == Fullness::Full
+    }
+
     /// Whether this many more bytes would bring the server close to being killed.
     pub(super) fn is_at_limit_with(&self, bytes: u64) -> bool {
         self.percent(self.in_use() + bytes) >= LAST_PERCENT

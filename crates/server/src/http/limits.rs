@@ -34,9 +34,9 @@ pub(super) const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
 
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "waiting requests on streams and unread answers take an eighth of the memory, and it has the most"
+    "it sent a large request at full memory, or has the most waiting requests on streams and unread answers"
 )]
-pub(super) struct TooManyUnread;
+pub(super) struct HoldsTooMuch;
 
 pub(crate) fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     let listener = TcpListener::bind(address)?;
@@ -78,5 +78,5 @@ pub(super) fn is_exceeded(error: &(dyn Error + 'static)) -> bool {
     let found = causes.find_map(|it| it.downcast_ref::<h2::Error>());
     let is_limit =
         |it: &h2::Error| it.is_library() && it.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM);
-    error.is::<TooManyUnread>() || found.is_some_and(is_limit)
+    error.is::<HoldsTooMuch>() || found.is_some_and(is_limit)
 }

@@ -16,6 +16,7 @@ use quorate_replica::Refusal;
 
 use super::kind::{Kind, streams_requests};
 use super::pacer::{Lane, Paced, Pacer, Running};
+use super::read_ahead::ReadAhead;
 pub(crate) use super::upload::SharedIntake;
 use super::upload::{CALL_BYTES, Upload};
 use crate::admission::backlog::{BACKLOG, Backlog, Queued};
@@ -44,10 +45,15 @@ pub(crate) struct Meter {
     vital_bytes: Arc<AtomicUsize>,
     stream_bytes: Arc<AtomicUsize>,
     backlog: Arc<Backlog>,
+    connection: Arc<ReadAhead>,
 }
 
 impl Meter {
-    pub(super) fn new(admission: Arc<Admission>, pacer: &Arc<Pacer>) -> Arc<Self> {
+    pub(super) fn new(
+        admission: Arc<Admission>,
+        pacer: &Arc<Pacer>,
+        connection: Arc<ReadAhead>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             admission,
             lane: pacer.lane(),
@@ -57,6 +63,7 @@ impl Meter {
             vital_bytes: Arc::default(),
             stream_bytes: Arc::default(),
             backlog: Arc::default(),
+            connection,
         })
     }
 
@@ -166,7 +173,14 @@ impl Meter {
             true => SharedIntake::new(self.request_intake(kind)),
         };
         let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
-        Upload::new(body, intake, is_grpc, is_stream, turns)
+        Upload::new(
+            body,
+            intake,
+            Arc::clone(&self.connection),
+            is_grpc,
+            is_stream,
+            turns,
+        )
     }
 
     fn check_answer(self: &Arc<Self>, kind: Kind, bytes: usize) -> Result<(), Refusal> {

@@ -130,6 +130,13 @@ impl AsRef<[u8]> for Unsent {
 type Frame = Result<(Bytes, Waiting, OwnedSemaphorePermit), axum::Error>;
 
 impl ReadAhead {
+    /// Large requests leave a connection with buffers that only its end frees.
+    pub(super) fn close_if_memory_is_full(&self) {
+        if self.ledger.admission.is_full() {
+            self.exceeded.cancel();
+        }
+    }
+
     /// Passes on a stream's requests.
     pub(super) fn wrap(self: &Arc<Self>, body: Body) -> Body {
         let (sender, frames) = mpsc::unbounded_channel();
