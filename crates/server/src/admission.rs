@@ -188,6 +188,7 @@ pub(crate) struct Admission {
     reserved_bytes: Arc<AtomicUsize>,
     request_bytes: AtomicUsize,
     vital_bytes: AtomicUsize,
+    waiter_bytes: AtomicUsize,
     stream_bytes: AtomicUsize,
     renewal_bytes: Arc<AtomicUsize>,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
@@ -213,6 +214,7 @@ impl Admission {
             reserved_bytes: Arc::default(),
             request_bytes: AtomicUsize::new(0),
             vital_bytes: AtomicUsize::new(0),
+            waiter_bytes: AtomicUsize::new(0),
             stream_bytes: AtomicUsize::new(0),
             renewal_bytes: Arc::default(),
             buckets: Mutex::default(),
@@ -588,6 +590,17 @@ mod tests {
         assert!(admission.reserve(200 << 20).is_err() && admission.reserve(1_000).is_ok());
         drop(first);
         assert!(admission.reserve(200 << 20).is_ok() && admission.check_answer(400 << 20).is_err());
+    }
+
+    #[tokio::test]
+    async fn waiting_locks_take_no_room_from_other_requests() {
+        let admission = Arc::new(start().0);
+        let hold = |budget| {
+            let mut intake = Intake::new(&admission, budget, &Arc::default());
+            intake.grow_to(1 << 20).map(|()| intake)
+        };
+        let waiters = Vec::from_iter(std::iter::from_fn(|| hold(Budget::Waiters).ok()));
+        assert!(!waiters.is_empty() && hold(Budget::Other).is_ok());
     }
 
     #[tokio::test]

@@ -53,6 +53,8 @@ pub(crate) enum Budget {
     /// Open streams of sessions and keep-alives, which a client can leak.
     VitalStreams,
     VitalRequests,
+    /// Calls that wait for a lock, and may do so for hours.
+    Waiters,
     Other,
 }
 
@@ -82,6 +84,7 @@ impl Intake {
         match self.budget {
             Budget::VitalStreams => &self.admission.stream_bytes,
             Budget::VitalRequests => &self.admission.vital_bytes,
+            Budget::Waiters => &self.admission.waiter_bytes,
             Budget::Other => &self.admission.request_bytes,
         }
     }
@@ -99,7 +102,7 @@ impl Intake {
         let bytes_max = match self.budget {
             Budget::VitalStreams if memory.is_at_limit_with(0) => 0,
             Budget::VitalStreams => memory.stream_budget(),
-            Budget::VitalRequests | Budget::Other => memory.request_budget(),
+            Budget::VitalRequests | Budget::Waiters | Budget::Other => memory.request_budget(),
         };
         match own + total <= bytes_max {
             true => Ok(()),
@@ -119,7 +122,7 @@ impl Intake {
         self.admission.refuse(match self.budget {
             Budget::VitalStreams | Budget::VitalRequests => Class::VitalWrites,
             Budget::Other if self.bytes > ASSURED_BYTES => Class::BulkWrites,
-            Budget::Other => Class::Writes,
+            Budget::Waiters | Budget::Other => Class::Writes,
         })
     }
 

@@ -323,7 +323,6 @@ impl ApiState {
             let why = "the servers know no offer of this session, as after a restore";
             return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
         }
-        self.check_answer(version.state.orders_for(session.id).into_iter())?;
         let orders = version.state.orders_with_records(session.id);
         let orders =
             orders.map(|(order, it)| AgentOrder::new(order, it.first_token, it.interruptions > 0));
@@ -423,10 +422,8 @@ impl ApiState {
         let session = request.session;
         let version = self.version_for_agent(caller, &request).await?;
         let state = &version.state;
-        let orders = state.orders_for(session.id);
-        self.check_answer(orders.iter())?;
         Ok(StepOrders {
-            orders,
+            orders: state.orders_for(session.id),
             revision: state.ordered_at(),
         })
     }

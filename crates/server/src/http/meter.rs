@@ -4,7 +4,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, Waker, ready};
 
 use axum::body::Body;
@@ -151,7 +151,7 @@ impl Meter {
     fn request_intake(&self, kind: Kind) -> Intake {
         let (budget, account) = match kind {
             Kind::Vital | Kind::KeepAlive => (Budget::VitalRequests, &self.vital_bytes),
-            Kind::Waiter => (Budget::Other, &self.waiter_bytes),
+            Kind::Waiter => (Budget::Waiters, &self.waiter_bytes),
             Kind::Read | Kind::Scrape | Kind::Stream | Kind::Other => {
                 (Budget::Other, &self.request_bytes)
             }
@@ -173,14 +173,10 @@ impl Meter {
             true => SharedIntake::new(self.request_intake(kind)),
         };
         let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
-        Upload::new(
-            body,
-            intake,
-            Arc::clone(&self.connection),
-            is_grpc,
-            is_stream,
-            turns,
-        )
+        // Leases and sessions depend on their streams.
+        let is_closable = !kind.is_vital() && self.stream_bytes.load(Relaxed) == 0;
+        let closable = is_closable.then(|| Arc::clone(&self.connection));
+        Upload::new(body, intake, closable, is_grpc, is_stream, turns)
     }
 
     fn check_answer(self: &Arc<Self>, kind: Kind, bytes: usize) -> Result<(), Refusal> {
@@ -347,8 +343,12 @@ impl HttpBody for Download {
     }
 
     fn size_hint(&self) -> SizeHint {
-        let first = self.first.iter().flatten().filter_map(Frame::data_ref);
-        let first = first.map(|it| it.len() as u64).sum::<u64>();
+        let first = match &self.first {
+            Some(Ok(frame)) => frame.data_ref().map_or(0, Bytes::len) as u64,
+            // With a length of 0, a refused answer would pass for an empty one.
+            Some(Err(_)) => return SizeHint::new(),
+            None => 0,
+        };
         (self.body.size_hint().exact())
             .map_or_else(SizeHint::new, |rest| SizeHint::with_exact(first + rest))
     }

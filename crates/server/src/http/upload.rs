@@ -67,7 +67,8 @@ type Piece = (Frame<Bytes>, usize);
 pub(super) struct Upload {
     body: Incoming,
     intake: SharedIntake,
-    connection: Arc<ReadAhead>,
+    /// The connection, if a large request may close it.
+    closable: Option<Arc<ReadAhead>>,
     size: RequestSize,
     is_stream: bool,
     deadline: Option<Pin<Box<Sleep>>>,
@@ -81,7 +82,7 @@ impl Upload {
     pub(super) fn new(
         body: Incoming,
         intake: SharedIntake,
-        connection: Arc<ReadAhead>,
+        closable: Option<Arc<ReadAhead>>,
         is_grpc: bool,
         is_stream: bool,
         turns: Option<Paced>,
@@ -89,7 +90,7 @@ impl Upload {
         Self {
             body,
             intake,
-            connection,
+            closable,
             size: RequestSize::new(is_grpc),
             is_stream,
             deadline: None,
@@ -137,8 +138,10 @@ impl Upload {
                 self.intake.clear();
             }
         }
-        if bytes as u64 >= BULK_BYTES && self.turns.is_none() {
-            self.connection.close_if_memory_is_full();
+        if let Some(connection) = &self.closable
+            && bytes as u64 >= BULK_BYTES
+        {
+            connection.close_if_memory_is_full();
         }
         if bytes >= SMALL_BYTES {
             if !self.body.is_end_stream() && self.deadline.is_none() {
