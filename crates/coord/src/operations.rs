@@ -338,7 +338,7 @@ impl State {
     }
 
     /// What the agent of a node says about the label by which an operation is limited. Each step
-    /// keeps a copy, so a long value counts as unknown, which the budget takes for any value.
+    /// keeps a copy, so a long value is left out. The budget then assumes that it matches.
     fn limit_label(&self, plan: &OperationPlan, node: &NodeName) -> Option<&String> {
         let (label, _) = plan.limits.per_label.as_ref()?;
         let value = self.operations.agents.get(node)?.labels.get(label);

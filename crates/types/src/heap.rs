@@ -15,11 +15,11 @@ const BLOCK_BYTES: usize = 16;
 /// The first node of a `BTreeMap` of strings, which has room for eleven pairs.
 const MAP_NODE_BYTES: usize = 544;
 
-/// About how many bytes a copy of the value takes.
+/// The approximate size of a deep copy of the value, in bytes.
 #[must_use]
 pub fn heap_bytes(value: &(impl Serialize + ?Sized)) -> usize {
     let mut sum = Sum(0);
-    // Only a value without an encoding fails, and then its first parts count.
+    // If `Serialize` fails, the sum so far is the estimate.
     let _ = value.serialize(&mut sum);
     sum.0
 }

@@ -4,6 +4,6 @@ use std::fmt;
 
 /// What the replicated state machine puts in log entries. Consensus knows only its size.
 pub trait Payload: Clone + fmt::Debug + PartialEq {
-    /// About the memory that it takes, which is no less than its encoded size.
+    /// Its approximate size in memory. Flow control uses it for the encoded size too.
     fn size_bytes(&self) -> usize;
 }

@@ -101,7 +101,7 @@ fn caller_bytes(caller: Option<&KvCaller>) -> usize {
 }
 
 impl Command {
-    /// About the memory that it takes.
+    /// Its approximate size in memory.
     #[must_use]
     pub fn heap_bytes(&self) -> usize {
         match self {

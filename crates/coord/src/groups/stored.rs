@@ -50,7 +50,7 @@ fn checksum<'a>(texts: impl Iterator<Item = &'a String>) -> u32 {
     texts.fold(0, |sum, it| crc32c::crc32c_append(sum, it.as_bytes()))
 }
 
-/// The latest value for each checksum. Groups share it, however they alternate with others.
+/// Interns values by checksum, so that equal ones share one allocation.
 struct Shared<T>(BTreeMap<u32, Arc<T>>);
 
 impl<T: PartialEq> Shared<T> {
@@ -104,7 +104,7 @@ fn size_of_next<'a, T: Eq>(
 }
 
 impl State {
-    /// About the bytes of all specs and configurations in a snapshot, where groups share nothing.
+    /// The approximate size of all specs and configurations in a snapshot, which repeats them.
     /// It visits all contenders.
     #[must_use]
     pub fn stored_specs_bytes(&self) -> u64 {

@@ -26,8 +26,8 @@ impl Admission {
         !(self.memory).is_at_limit_with(bytes as u64 * (1 + DECODED_COPIES))
     }
 
-    /// Checks a stream's message again once it is inflated. Compressed, it waited in little memory,
-    /// and so may thousands of others.
+    /// Checks a stream's message again after decompression. Thousands can pass the check on arrival
+    /// together, since they take little memory while they are compressed.
     pub(crate) fn check_inflated(&self, bytes: usize) -> Result<(), Refusal> {
         match bytes < SMALL_BYTES || self.can_decode(bytes) {
             true => Ok(()),

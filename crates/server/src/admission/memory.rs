@@ -1,4 +1,4 @@
-//! How near the process is to its memory limit, and what it refuses for that.
+//! Tracks memory use against the limit, and decides which requests to refuse.
 
 use std::io::{self, Read};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};

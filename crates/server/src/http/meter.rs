@@ -97,7 +97,7 @@ impl Meter {
             _ => {}
         }
         let ((head, body), mut paced) = (request.into_parts(), Paced::new(Arc::clone(&self.lane)));
-        // JSON has no prefixes that announce the sizes of a stream's messages.
+        // A JSON stream has no length prefixes, so its messages cannot be counted.
         let body = if is_stream && !is_grpc {
             Body::new(body)
         } else {
