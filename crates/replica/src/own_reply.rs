@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_coord::Outcome;
+use quorate_coord::{Outcome, Reply};
 use quorate_types::{LogIndex, Time};
 
 use crate::call::{CallId, Response};
@@ -34,7 +34,7 @@ pub(crate) struct OwnReplies {
 }
 
 fn size_bytes(outcome: &Outcome) -> usize {
-    outcome.as_ref().map_or(0, quorate_coord::Reply::size_bytes)
+    outcome.as_ref().map_or(0, Reply::size_bytes)
 }
 
 /// Whether an outcome is too large to send to another server.
@@ -60,7 +60,11 @@ impl OwnReplies {
             let response = Response::Applied { outcome, index };
             out.push(Output::Answer { call, response });
         } else if may_be_asked && is_large(&outcome) {
-            let bytes = size_bytes(&outcome);
+            let bytes = match &outcome {
+                // Short keys take more memory than their encoding.
+                Ok(Reply::Kv { reply, .. }) => reply.memory_bytes(),
+                _ => size_bytes(&outcome),
+            };
             self.kept.insert(index, (outcome, bytes));
             self.bytes += bytes;
             while self.bytes > KEPT_BYTES_MAX && self.kept.len() > 1 {
@@ -141,7 +145,6 @@ impl OwnReplies {
 
 #[cfg(test)]
 mod tests {
-    use quorate_coord::Reply;
     use quorate_coord::kv::{KeyValue, KvOpReply};
 
     use super::*;

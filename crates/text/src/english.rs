@@ -371,6 +371,9 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::SetSpecsSize => {
             "the memory in bytes of all shards' specs (use fewer or shorter labels)"
         }
+        Quantity::TxnAnswerKeys => {
+            "the number of keys in a write's answer (set a limit on its reads, or send them apart)"
+        }
         Quantity::HostLabelsSize => {
             "the memory in bytes of a host's labels (use fewer or shorter ones)"
         }

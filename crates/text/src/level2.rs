@@ -321,6 +321,7 @@ fn quantity(quantity: Quantity) -> &'static str {
         | Quantity::ReplicaEndpointsSize
         | Quantity::SetSpecsSize
         | Quantity::HostLabelsSize
+        | Quantity::TxnAnswerKeys
         | Quantity::Stages
         | Quantity::TitleSize
         | Quantity::StageNameSize

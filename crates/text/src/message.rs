@@ -542,4 +542,5 @@ pub enum Quantity {
     ReplicaEndpointsSize,
     SetSpecsSize,
     HostLabelsSize,
+    TxnAnswerKeys,
 }

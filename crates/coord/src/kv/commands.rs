@@ -20,6 +20,9 @@ pub(crate) const ALARMS_MAX: usize = 64;
 
 /// Most operations in one list of a transaction. The servers' configurable limit is lower.
 const TXN_OPS_MAX: usize = 100_000;
+/// How many keys a write's reads may return beyond one copy of the key space. They may overlap, and
+/// every server builds the answer, again at each restart.
+const EXTRA_ANSWER_KEYS_MAX: usize = 500_000;
 /// Most changes freed by one `Advance` after a compaction: some milliseconds of work.
 pub(crate) const SWEPT_MAX: usize = 2_000;
 
@@ -107,6 +110,12 @@ impl State {
         kv::check(op, TXN_OPS_MAX)?;
         if let Some(caller) = caller.filter(|_| self.is_guarded() && self.has_planners()) {
             self.check_lease_owners(caller, op)?;
+        }
+        if self.has_planners() {
+            let keys_max = self.kv.key_count() as usize + EXTRA_ANSWER_KEYS_MAX;
+            if let Some(keys) = self.kv.answer_keys_over(op, keys_max) {
+                validate::at_most(Quantity::TxnAnswerKeys, keys, keys_max)?;
+            }
         }
         let sessions = self.sessions.all();
         let lives = |lease: u64| {

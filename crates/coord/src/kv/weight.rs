@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{KeyRange, KeyValue, KvOp, KvStore, Range};
+use super::{KeyRange, KeyValue, KvOp, KvOpReply, KvStore, Range};
 
 /// What a key of an answer takes beside its bytes, while the answer is built.
 const ANSWER_KEY_BYTES: usize = 256;
@@ -19,7 +19,60 @@ fn memory_of(kv: &KeyValue, keys_only: bool) -> usize {
     ANSWER_KEY_BYTES + 2 * if keys_only { kv.key.len() } else { size(kv) }
 }
 
+/// Sums the keys that an operation's reads return, in the larger branch of each transaction.
+/// `count` gets a read and its limit. It stops adding once the sum exceeds `enough`.
+fn answer_keys(op: &KvOp, enough: usize, count: &impl Fn(&Range, usize) -> usize) -> usize {
+    let of_branch = |ops: &[KvOp]| {
+        ops.iter().fold(0, |sum, op| match enough.checked_sub(sum) {
+            Some(left) => sum + answer_keys(op, left, count),
+            None => sum,
+        })
+    };
+    match op {
+        KvOp::Range(read) if read.count_only => 0,
+        KvOp::Range(read) if read.range.range_end.is_empty() => 1,
+        KvOp::Range(read) => match usize::try_from(read.limit) {
+            Ok(limit @ 1..) => count(read, limit.min(enough + 1)),
+            _ => count(read, enough + 1),
+        },
+        KvOp::Txn(txn) => of_branch(&txn.success).max(of_branch(&txn.failure)),
+        KvOp::Put(_) | KvOp::DeleteRange(_) => 0,
+    }
+}
+
+impl KvOpReply {
+    /// The memory that sending this answer takes, by the measure of [`KvStore::memory_for`].
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        let of = |kvs: &[KeyValue]| kvs.iter().map(|it| memory_of(it, false)).sum();
+        match self {
+            Self::Range(range) => of(&range.kvs),
+            Self::Put { prev_kv } => of(prev_kv.as_slice()),
+            Self::DeleteRange { prev_kvs, .. } => of(prev_kvs),
+            Self::Txn(txn) => txn.responses.iter().map(Self::memory_bytes).sum(),
+        }
+    }
+}
+
 impl KvStore {
+    /// How many stored keys an operation's reads cover at least, if that is over `keys_max`.
+    pub(crate) fn answer_keys_over(&self, op: &KvOp, keys_max: usize) -> Option<usize> {
+        let upper_bound = |read: &Range, limit: usize| match read.revision {
+            1.. => limit,
+            _ => limit.min(self.index.live.len()),
+        };
+        let count = |read: &Range, limit: usize| match u64::try_from(read.revision) {
+            Ok(past @ 1..) => {
+                (read.range.bounds()).map_or(0, |it| self.scan_at(it, past).len().min(limit))
+            }
+            _ => self.count_up_to(&read.range, limit),
+        };
+        // The bound spares nearly all transactions a second visit of their keys.
+        (answer_keys(op, keys_max, &upper_bound) > keys_max)
+            .then(|| answer_keys(op, keys_max, &count))
+            .filter(|keys| *keys > keys_max)
+    }
+
     /// The number of keys in a range, counted up to `enough`.
     pub(crate) fn count_up_to(&self, range: &KeyRange, enough: usize) -> usize {
         let bounds = range.bounds();
@@ -199,6 +252,22 @@ mod tests {
         assert_eq!(memory(vec![with(1, 0, false)], usize::MAX), 262);
         assert_eq!(memory(vec![with(0, 4, false)], usize::MAX), 522 + 264);
         assert_eq!(memory(vec![with(0, 0, true)], usize::MAX), 0);
+    }
+
+    #[test]
+    fn keys_of_an_answer_are_counted_with_limits_and_at_past_revisions() {
+        let mut store = filled(&[("a", "1"), ("b", "22"), ("c", "333")]);
+        run(&mut store, &delete("c"));
+        for (limit, revision, keys) in [(0, 0, 4), (1, 0, 2), (i64::MAX, 0, 4), (0, 4, 6)] {
+            let read = KvOp::Range(Range {
+                limit,
+                revision,
+                ..read("a", "z")
+            });
+            let op = txn([read.clone(), txn([read])]);
+            assert_eq!(store.answer_keys_over(&op, keys), None);
+            assert_eq!(store.answer_keys_over(&op, keys - 1), Some(keys));
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use quorate_types::{
 };
 
 use super::world::{World, done, group, node, node_spec, plain};
+use crate::kv::{KvOp, Put, Range, Txn};
 use crate::{Command, Rejection, RequestKey};
 
 fn requiring(value: &str) -> GroupSpec {
@@ -40,6 +41,34 @@ fn refusals_repeat_only_the_start_of_a_label_from_level_3_on() {
             assert!(format!("{outcome:?}").contains("語語語"), "{outcome:?}");
             assert_eq!(heap_bytes(&outcome) < 500, is_short);
         }
+    }
+}
+
+#[test]
+fn a_write_with_too_many_overlapping_reads_is_refused_whole_from_level_3_on() {
+    let put = |key: &str| {
+        KvOp::Put(Put {
+            key: key.into(),
+            ..Put::default()
+        })
+    };
+    let txn = |success| Command::Kv {
+        caller: None,
+        op: KvOp::Txn(Txn {
+            success,
+            ..Txn::default()
+        }),
+    };
+    let mut all = Range::default();
+    (all.range.key, all.range.range_end) = ("k".into(), "l".into());
+    for (level, reads, is_applied) in [(2, 102, true), (3, 101, true), (3, 102, false)] {
+        let mut w = World::new();
+        w.raise(level);
+        let keys = (0..5_000).map(|it| put(&format!("k{it}")));
+        w.apply(txn(keys.collect())).unwrap();
+        let ops = [vec![put("new")], vec![KvOp::Range(all.clone()); reads]];
+        assert_eq!(w.apply(txn(ops.concat())).is_ok(), is_applied);
+        assert_eq!(w.state.kv().get(b"new").is_some(), is_applied);
     }
 }
 
