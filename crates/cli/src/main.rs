@@ -21,13 +21,15 @@ mod watching;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use mimalloc::MiMalloc;
 use quorate_agent::process;
+use quorate_heap::Metered;
 
 use args::{Cli, Command};
 use context::Context;
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Metered<MiMalloc> = Metered(MiMalloc);
 
 /// How long a server or an agent tries to print the error that ends it.
 const ERROR_OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);

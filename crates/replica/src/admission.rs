@@ -154,6 +154,12 @@ pub struct WriteCost {
 }
 
 impl WriteCost {
+    /// The memory of the command itself.
+    #[must_use]
+    pub fn content_bytes(&self) -> u64 {
+        self.cost.bytes - REQUEST_BYTES
+    }
+
     /// Estimates it from the state that this server has applied.
     #[must_use]
     pub fn of(command: &Command, state: &State) -> Self {

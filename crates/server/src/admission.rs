@@ -5,6 +5,8 @@
 
 pub(crate) mod backlog;
 pub(crate) mod cgroup;
+mod eviction;
+pub(crate) mod footprint;
 mod fullness;
 mod intake;
 mod lag;
@@ -30,6 +32,7 @@ use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use self::backlog::BACKLOG;
+use self::footprint::Footprints;
 pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
 use self::memory::{Memory, Pressure};
 use crate::clock;
@@ -144,13 +147,17 @@ impl Drop for Seat {
     }
 }
 
-/// Counts the bytes of an answer, until this is dropped.
+/// Adds to a shared total, until this is dropped.
 pub(crate) struct Counted {
     total: Arc<AtomicUsize>,
     bytes: usize,
 }
 
 impl Counted {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     fn add(total: &Arc<AtomicUsize>, bytes: usize) -> Self {
         total.fetch_add(bytes, Ordering::Relaxed);
         let total = Arc::clone(total);
@@ -185,6 +192,7 @@ impl Drop for Waiting<'_> {
 pub(crate) struct Admission {
     shares: [Arc<Share>; Class::ALL.len()],
     memory: Arc<Memory>,
+    pub(crate) footprints: Arc<Footprints>,
     reserved_bytes: Arc<AtomicUsize>,
     request_bytes: AtomicUsize,
     vital_bytes: AtomicUsize,
@@ -210,6 +218,7 @@ impl Admission {
         });
         Self {
             shares,
+            footprints: Footprints::new(Arc::clone(&memory), metrics.http_buffer_bytes.clone()),
             memory,
             reserved_bytes: Arc::default(),
             request_bytes: AtomicUsize::new(0),
@@ -319,10 +328,6 @@ impl Admission {
 
     pub(crate) fn lacks_memory(&self) -> bool {
         self.memory.pressure() == Pressure::Exhausted
-    }
-
-    pub(crate) fn is_full(&self) -> bool {
-        self.memory.is_full()
     }
 
     pub(crate) fn is_at_limit(&self) -> bool {

@@ -9,7 +9,6 @@ mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
 pub(crate) mod pacer;
-mod read_ahead;
 mod record;
 mod request_size;
 mod send_away;
@@ -24,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, Version, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -48,11 +47,11 @@ use tonic::codegen::Service as _;
 use self::kind::Kind;
 use self::meter::Meter;
 use self::pacer::{Paced, Pacer, yield_to_ready};
-use self::read_ahead::{Ledger, ReadAhead};
 pub(crate) use self::send_away::Connection;
 use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
 use self::socket::Socket;
+use crate::admission::footprint::Footprint;
 use crate::admission::{Admission, ORIGIN, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
@@ -95,7 +94,7 @@ struct Service {
     routes: Arc<Routes>,
     meter: Arc<Meter>,
     slot: Arc<Slot>,
-    read_ahead: Arc<ReadAhead>,
+    footprint: Arc<Footprint>,
 }
 
 impl hyper::service::Service<Request<Incoming>> for Service {
@@ -115,18 +114,9 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             request.extensions_mut().insert(self.connection.clone());
         }
         let kind = Kind::of(request.uri().path());
-        // HTTP/1 leaves unread requests and answers in the socket.
-        let read_ahead = (request.version() == Version::HTTP_2).then_some(&self.read_ahead);
         let is_stream = kind::streams_requests(request.uri().path());
-        let for_requests = read_ahead.filter(|_| is_stream).cloned();
-        // The meter counts the answers of other calls.
-        let for_answers = read_ahead.filter(|_| kind.is_vital()).cloned();
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
-            let request = match for_requests {
-                Some(read_ahead) => request.map(|body| read_ahead.wrap(body)),
-                None => request,
-            };
             // Other requests count inflated for as long as their call lasts.
             let admission = is_stream.then(|| Arc::clone(&routes.admission));
             let check_inflated = move |bytes| match &admission {
@@ -138,13 +128,9 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 false => request,
             };
             Box::pin(async move {
-                let response = match &routes.gate {
+                match &routes.gate {
                     Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
                     _ => routes.router.clone().call(request).await.into_response(),
-                };
-                match for_answers {
-                    Some(read_ahead) => response.map(|body| read_ahead.count_answers(body)),
-                    None => response,
                 }
             })
         };
@@ -164,6 +150,17 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             Some(traced) => Box::pin(traced.run(serving).map(Ok)),
             None => Box::pin(serving.map(Ok)),
         }
+    }
+}
+
+/// Spawns the HTTP/2 calls of one connection.
+#[derive(Clone)]
+struct Executor(Arc<Footprint>);
+
+impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
+    fn execute(&self, call: F) {
+        let open = self.0.count_call();
+        tokio::spawn(Arc::clone(&self.0).measure(call).map(|()| drop(open)));
     }
 }
 
@@ -229,7 +226,6 @@ async fn accept_forever(
     } = parts;
     let routes = Arc::new(routes);
     let (slots, redials) = (Slots::new(connections_max), Arc::<Redials>::default());
-    let ledger = Ledger::new(Arc::clone(&routes.admission));
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
     for accepted in 0_u64.. {
         while connections.try_join_next().is_some() {}
@@ -264,18 +260,18 @@ async fn accept_forever(
             redials: Arc::clone(&redials),
         };
         let (pacer, closed) = (Arc::clone(pacer), Arc::clone(&closed));
-        let read_ahead = ledger.open(accepted);
+        let footprint = routes.admission.footprints.open();
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
-            let (evicted, shares) = (slot.evicted.clone(), (place, slot, read_ahead));
+            let (evicted, shares) = (slot.evicted.clone(), (place, slot, Arc::clone(&footprint)));
             let serving = serve(stream, shares, tls, routes, &pacer, connection);
-            if let Some(Err(error)) = evicted.run_until_cancelled(Box::pin(serving)).await {
+            if let Some(Err(error)) = evicted.run_until_cancelled(footprint.measure(serving)).await {
                 metrics.http_garbage.increment(1);
                 let is_limit = limits::is_exceeded(error.as_ref());
                 metrics.http_limit_closures.increment(u64::from(is_limit));
                 let error = ErrorChain(error.as_ref());
                 if is_limit && closed.allows() {
-                    tracing::warn!(%address, %error, "closed a client's connection, which exceeded a limit of HTTP/2");
+                    tracing::warn!(%address, %error, "closed a client's connection, which exceeded a limit");
                 } else {
                     tracing::debug!(%address, %error, "a client's connection failed");
                 }
@@ -304,7 +300,7 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 async fn serve(
     stream: TcpStream,
-    (place, slot, read_ahead): (OwnedSemaphorePermit, Arc<Slot>, Arc<ReadAhead>),
+    (place, slot, footprint): (OwnedSemaphorePermit, Arc<Slot>, Arc<Footprint>),
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
     pacer: &Arc<Pacer>,
@@ -322,13 +318,9 @@ async fn serve(
     let service = |principal| Service {
         principal,
         connection,
-        meter: Meter::new(
-            Arc::clone(&routes.admission),
-            pacer,
-            Arc::clone(&read_ahead),
-        ),
+        meter: Meter::new(Arc::clone(&routes.admission), pacer, Arc::clone(&footprint)),
         slot,
-        read_ahead,
+        footprint,
         routes: Arc::clone(&routes),
     };
     match tls {
@@ -359,8 +351,9 @@ async fn serve_http<S>(socket: Socket<S>, service: Service) -> Result<(), BoxErr
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let (builder, send_away) = (limits::builder(), service.connection.closing.clone());
-    let exceeded = service.read_ahead.exceeded.clone();
+    let builder = limits::builder(Executor(Arc::clone(&service.footprint)));
+    let send_away = service.connection.closing.clone();
+    let evicted = service.footprint.evicted.clone();
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket), service);
     let serving = async {
         let mut connection = std::pin::pin!(connection);
@@ -370,7 +363,7 @@ where
         connection.as_mut().graceful_shutdown();
         connection.await
     };
-    let served = PolledLast::new(exceeded.run_until_cancelled(serving)).await;
+    let served = PolledLast::new(evicted.run_until_cancelled(serving)).await;
     served.unwrap_or_else(|| Err(limits::HoldsTooMuch.into()))
 }
 

@@ -21,6 +21,7 @@ mod etcd;
 mod http;
 mod membership;
 mod metrics;
+mod open_files;
 mod operation_watch;
 mod peer;
 mod probes;

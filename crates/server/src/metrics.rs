@@ -86,6 +86,7 @@ pub(crate) struct Metrics {
     pub(crate) snapshot_seconds: Histogram,
     pub(crate) peer_connections: Gauge,
     pub(crate) http_connections: Gauge,
+    pub(crate) http_buffer_bytes: Gauge,
     pub(crate) http_garbage: Counter,
     pub(crate) http_limit_closures: Counter,
     pub(crate) kv_size_bytes: Gauge,
@@ -414,9 +415,13 @@ impl Metrics {
                 "quorate_client_broken_connections_total",
                 "Client connections closed because of an error or an unknown protocol.",
             ),
+            http_buffer_bytes: gauge(
+                "quorate_client_buffer_bytes",
+                "Memory in the buffers of all client connections.",
+            ),
             http_limit_closures: counter(
                 "quorate_client_connections_over_limit_total",
-                "Client connections closed because they exceeded a limit of HTTP/2.",
+                "Client connections closed because they exceeded a limit of the port.",
             ),
             kv_size_bytes: gauge(
                 "quorate_kv_size_bytes",

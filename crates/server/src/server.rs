@@ -26,6 +26,7 @@ use crate::http::limits::listen;
 use crate::http::{self, ClientListener, Clients, Routes};
 use crate::membership::{self, Known, Roster};
 use crate::metrics::Metrics;
+use crate::open_files::{OPEN_FILES_MIN, PortLimits, open_files_max};
 use crate::peer::{self, Introduction, Levels, PeerListener, Peers};
 use crate::publish::kv_hub::KvHub;
 use crate::publish::node_hub::NodeHub;
@@ -85,6 +86,11 @@ pub enum StartError {
         #[source]
         source: TlsError,
     },
+    /// The process may open too few files.
+    #[error(
+        "this process may open {0} files, but a server needs {OPEN_FILES_MIN}: raise `ulimit -n` or `LimitNOFILE`"
+    )]
+    TooFewFiles(u64),
     /// A port cannot be listened on.
     #[error(
         "listen for {whom} on {address}: check `{field}`, and whether another process has that port"
@@ -183,6 +189,9 @@ impl Server {
         listeners: Listeners,
     ) -> Result<RunningServer, StartError> {
         config.check()?;
+        if let files @ ..OPEN_FILES_MIN = open_files_max() {
+            return Err(StartError::TooFewFiles(files));
+        }
         let tls = open_ports(config)?;
         let booted = boot::boot(config)?;
         start(config, listeners, tls, booted)
@@ -496,7 +505,9 @@ fn start(
     };
     let runtime = running.runtime.as_ref().expect("just put there");
     let _inside = runtime.enter();
+    let port_limits = PortLimits::of(open_files_max());
     runtime.spawn(peer::accept_forever(PeerListener {
+        handshakes_max: port_limits.handshakes,
         listener: into_tokio(listeners.peer).map_err(StartError::System)?,
         introduction: Arc::clone(&introduction),
         members: membership_sender,
@@ -547,7 +558,7 @@ fn start(
                 traces: Arc::clone(&api.calls.traces),
                 admission: Arc::clone(&api.calls.admission),
             },
-            connections_max: http::limits::PROBE_CONNECTIONS_MAX,
+            connections_max: port_limits.probes,
             metrics: Arc::clone(&metrics),
         }));
     }
@@ -555,7 +566,7 @@ fn start(
         listener: client,
         tls: tls.client.clone(),
         routes: http::routes(api, &etcd, stop),
-        connections_max: http::limits::connections_max(),
+        connections_max: port_limits.clients,
         metrics: Arc::clone(&metrics),
     }));
     let publisher = Arc::clone(&running.publisher);

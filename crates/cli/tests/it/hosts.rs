@@ -75,8 +75,12 @@ fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
     cluster.start_server(1);
     await_writes(&cluster, 0);
     let address = cluster.endpoint(0).replace("http://", "");
-    let clients: Vec<_> = (0..200)
-        .map(|_| TcpStream::connect(&address).unwrap())
+    let mut flags = plain.get_args().skip_while(|it| *it != "--peer-listen");
+    let peer_address = flags.nth(1).unwrap().to_str().unwrap();
+    let clients: Vec<_> = [[peer_address; 200], [address.as_str(); 200]]
+        .as_flattened()
+        .iter()
+        .map(|it| TcpStream::connect(it).unwrap())
         .collect();
     eventually("the limit is reached", || {
         log_of(&cluster, 0)
@@ -84,7 +88,7 @@ fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
             .then_some(())
     });
     let open = std::fs::read_dir(format!("/proc/{}/fd", first.id())).unwrap();
-    assert!(open.count() < 170);
+    assert!(open.count() < 150);
     let mut put = quorate();
     put.args([
         "--endpoints",

@@ -31,6 +31,20 @@ fn framed(request: &impl Message) -> Bytes {
     Bytes::from([&[0], &length[..], &request.encode_to_vec()].concat())
 }
 
+fn put(key: &str, bytes: usize) -> pb::PutRequest {
+    pb::PutRequest {
+        key: key.to_owned().into(),
+        value: vec![1; bytes].into(),
+        ..Default::default()
+    }
+}
+
+/// Empty for a success.
+fn error_of<T>(response: &http::Response<T>) -> String {
+    let status = tonic::Status::from_header_map(response.headers());
+    status.map_or_else(String::new, |it| it.message().to_owned())
+}
+
 /// A cluster whose first server finds a limit in a mount namespace of its own.
 struct Limited {
     server: Process,
@@ -77,6 +91,39 @@ impl Limited {
         })
     }
 
+    /// Returns the connection that wrote the data.
+    async fn fill_until_short(&self) -> h2::client::SendRequest<Bytes> {
+        let writer = self.connect().await;
+        for key in 0.. {
+            let put = put(&format!("fill{key}"), 4 * VALUE_BYTES / 5);
+            let answer = self
+                .call(&writer, "etcdserverpb.KV/Put", framed(&put))
+                .await;
+            if error_of(&answer.unwrap()).contains("too many requests") {
+                break;
+            }
+        }
+        writer
+    }
+
+    fn metric(&self, name: &str) -> usize {
+        let text = crate::harness::get(&self.cluster.endpoint(0), "/metrics");
+        let line = text.lines().find(|it| it.starts_with(name)).unwrap();
+        line.rsplit(' ').next().unwrap().parse().unwrap()
+    }
+
+    async fn call(
+        &self,
+        sender: &h2::client::SendRequest<Bytes>,
+        path: &str,
+        body: Bytes,
+    ) -> Result<http::Response<h2::RecvStream>, h2::Error> {
+        let mut sender = sender.clone().ready().await?;
+        let (response, mut up) = sender.send_request(self.head(path), false)?;
+        up.send_data(body, true)?;
+        response.await
+    }
+
     async fn assert_well(&self) {
         self.client.kv().put("quiet", "1").await.unwrap();
         self.assert_within_limit();
@@ -102,11 +149,10 @@ impl Limited {
     }
 
     async fn is_refused(&self, path: &str, request: impl Message) -> bool {
-        let mut sender = self.connect().await;
-        let (response, mut up) = sender.send_request(self.head(path), false).unwrap();
-        up.send_data(framed(&request), true).unwrap();
-        tonic::Status::from_header_map(response.await.unwrap().headers())
-            .is_some_and(|it| it.message() == "etcdserver: too many requests")
+        let answer = self
+            .call(&self.connect().await, path, framed(&request))
+            .await;
+        error_of(&answer.unwrap()) == "etcdserver: too many requests"
     }
 
     /// Sends twice as many calls as fit, all at once, and reads only their headers.
@@ -116,12 +162,7 @@ impl Limited {
         request: impl Message,
     ) -> Vec<Result<http::Response<h2::RecvStream>, h2::Error>> {
         let (sender, body) = (self.connect().await, framed(&request));
-        let call = async |_| {
-            let mut sender = sender.clone().ready().await?;
-            let (response, mut up) = sender.send_request(self.head(path), false)?;
-            up.send_data(body.clone(), true)?;
-            response.await
-        };
+        let call = |_| self.call(&sender, path, body.clone());
         join_all((0..2 * LIMIT_MIB).map(call)).await
     }
 }
@@ -261,8 +302,7 @@ async fn connections_that_send_on_streams_without_reading_are_closed() {
     let Some(limited) = Limited::start().await else {
         return;
     };
-    let flood = async |_| {
-        let mut sender = limited.connect().await;
+    let flood = async |mut sender: h2::client::SendRequest<Bytes>| {
         let head = limited.head("etcdserverpb.Lease/LeaseKeepAlive");
         let (_unread, mut up) = sender.send_request(head, false).unwrap();
         let request = framed(&pb::LeaseKeepAliveRequest { id: i64::MAX });
@@ -273,14 +313,17 @@ async fn connections_that_send_on_streams_without_reading_are_closed() {
         }
         drop(std::future::poll_fn(|cx| up.poll_reset(cx)).await);
     };
-    // Each takes 10 MiB, of a budget of 50.
-    let floods = FuturesUnordered::from_iter((0..10).map(flood));
-    let closed = tokio::time::timeout(Duration::from_secs(120), floods.take(5).count());
-    assert_eq!(closed.await, Ok(5));
-    limited.assert_well().await;
+    limited.fill_until_short().await;
+    // Each takes 5 to 10 MiB, of a budget of 50.
+    let senders = join_all((0..16).map(|_| limited.connect())).await;
+    let floods = FuturesUnordered::from_iter(senders.into_iter().map(flood));
+    let closed = tokio::time::timeout(Duration::from_secs(120), floods.take(2).count());
+    assert_eq!(closed.await, Ok(2));
+    limited.assert_within_limit();
     eventually("the closure is logged", || {
         let log = std::fs::read_to_string(limited.cluster.log_path(0)).unwrap();
-        log.contains("waiting requests on streams").then_some(())
+        log.contains("its buffers are among the largest")
+            .then_some(())
     });
 }
 
@@ -339,4 +382,76 @@ async fn a_server_restarts_in_place_for_a_snapshot_that_fits_only_alone() {
         output.status.success().then_some(())
     });
     limited.assert_within_limit();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_connections_are_closed_for_their_buffers_but_a_writer_not_for_its_data() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let (writer, mut idle) = (limited.fill_until_short().await, Vec::new());
+    while limited.metric("quorate_client_connections_over_limit_total") == 0 {
+        let mut sender = limited.connect().await;
+        let mut burst = Vec::new();
+        for _ in 0..1_100 {
+            let head = limited.head("etcdserverpb.Lease/LeaseKeepAlive");
+            burst.extend(sender.send_request(head, false));
+        }
+        join_all(burst.iter_mut().map(|(response, _)| response)).await;
+        idle.push(sender);
+        limited.assert_within_limit();
+    }
+    assert!(idle.len() > 10, "{}", idle.len());
+    let status = limited.call(&writer, "etcdserverpb.Maintenance/Status", framed(&()));
+    assert_eq!(error_of(&status.await.unwrap()), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_whose_answer_outgrows_its_estimate_says_that_it_was_applied() {
+    use pb::request_op::Request::{RequestPut, RequestRange};
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let get = RequestRange(pb::RangeRequest {
+        key: "grows".into(),
+        ..Default::default()
+    });
+    let sender = limited.connect().await;
+    let call = async |number: usize| {
+        let key = format!("w{number}");
+        let ops = match number {
+            // The others are estimated while this one waits among them.
+            100 => vec![RequestPut(put("grows", 1_400_000))],
+            _ => [vec![RequestPut(put(&key, 1))], vec![get.clone(); 127]].concat(),
+        };
+        let success = ops
+            .into_iter()
+            .map(|it| pb::RequestOp { request: Some(it) })
+            .collect();
+        let txn = framed(&pb::TxnRequest {
+            success,
+            ..Default::default()
+        });
+        (
+            key,
+            limited
+                .call(&sender, "etcdserverpb.KV/Txn", txn)
+                .await
+                .unwrap(),
+        )
+    };
+    // Further ones follow as the first are answered.
+    let answers = futures_util::stream::iter(0..2_000)
+        .map(call)
+        .buffer_unordered(100);
+    let errors: Vec<_> = answers
+        .map(|(key, answer)| (key, error_of(&answer)))
+        .collect()
+        .await;
+    let (key, _) = errors
+        .iter()
+        .find(|it| it.1.contains("the write was applied"))
+        .unwrap();
+    assert!(limited.cluster.run(&["kv", "get", key]).ok().contains(key));
+    limited.assert_well().await;
 }

@@ -1,4 +1,4 @@
-//! Which commands are refused while memory is short (docs/guides/overload.md#memory).
+//! Which commands are refused while memory is short (docs/guides/memory.md).
 
 use quorate_coord::kv::{AuthChange, KvOp};
 use quorate_coord::{AccessChange, Command, OperationCommand, ShardCommand, State};

@@ -40,11 +40,6 @@ impl Admission {
         let counted = Counted::add(&self.renewal_bytes, RENEWAL_BYTES);
         (self.renewal_bytes.load(Relaxed) <= self.memory.stream_budget() / 4).then_some(counted)
     }
-
-    /// The memory for the requests that wait on streams.
-    pub(crate) fn read_ahead_budget(&self) -> usize {
-        self.memory.stream_budget() / 2
-    }
 }
 
 /// The kinds of calls that cannot take each other's memory.

@@ -8,6 +8,7 @@ use std::time::Instant;
 use quorate_replica::admission::Growth;
 
 use super::cgroup::{UNLIMITED, cgroup_limit};
+use super::eviction::ConnectionBudget;
 use super::fullness::{Fullness, PeerFullness};
 use super::lag::Lag;
 
@@ -17,6 +18,10 @@ const CRITICAL_PERCENT: u64 = 80;
 const EXHAUSTED_PERCENT: u64 = 87;
 /// Every command that adds anything is refused below this, so only buffers can take memory here.
 const LAST_PERCENT: u64 = 93;
+/// Connections may hold this many times the memory that is free below [`CEILING_PERCENT`]. A fixed
+/// threshold would close them all, because freed memory stays resident for a while.
+const HELD_PER_FREE_BYTE: u64 = 16;
+const CEILING_PERCENT: u64 = 95;
 /// What the deletion of a leased key adds to the history and to the versions in use.
 pub(crate) const EXPIRY_BYTES: u64 = 384;
 /// Specs and configurations in a snapshot count against this as memory does against its limit.
@@ -90,9 +95,14 @@ impl Memory {
         Some(self.limit.load(Ordering::Relaxed)).filter(|it| *it < UNLIMITED)
     }
 
+    /// The limit, or else the host's memory.
+    fn available(&self) -> u64 {
+        self.limit().unwrap_or_else(|| *HOST_BYTES)
+    }
+
     pub(super) fn set_limit(&self, limit: Option<u64>) {
         (self.limit).store(limit.unwrap_or(UNLIMITED), Ordering::Relaxed);
-        quorate_wire::set_memory_limit(limit.unwrap_or_else(|| *HOST_BYTES) as usize);
+        quorate_wire::set_memory_limit(self.available() as usize);
     }
 
     pub(super) fn note(&self, resident: u64) {
@@ -180,8 +190,24 @@ impl Memory {
         }
     }
 
-    pub(super) fn is_full(&self) -> bool {
-        Fullness::at_percent(self.percent(self.in_use())) == Fullness::Full
+    /// `None` while there is no reason to close a connection.
+    pub(super) fn connection_budget(&self) -> Option<ConnectionBudget> {
+        let (limit, resident) = (self.available(), self.resident.load(Ordering::Relaxed));
+        let is_needed = match self.limit() {
+            Some(_) => self.write_percent(0) >= SHORT_PERCENT,
+            // Other processes may be using the rest of the host's memory.
+            None => resident >= limit / 8,
+        };
+        let free = (limit / 100 * CEILING_PERCENT).saturating_sub(resident);
+        is_needed.then(|| ConnectionBudget {
+            excess_bytes: (limit / 8) as usize,
+            total_bytes: (free * HELD_PER_FREE_BYTE).max(limit / 32) as usize,
+        })
+    }
+
+    /// Whether the limit is so far away that no flood reaches it within seconds.
+    pub(super) fn is_ample(&self) -> bool {
+        (self.limit()).is_none_or(|limit| limit > self.in_use() + (4 << 30))
     }
 
     /// Whether this many more bytes would bring the server close to being killed.
@@ -203,12 +229,12 @@ impl Memory {
 
     /// The memory for vital streams. It stays whole until the last, since leases depend on them.
     pub(super) fn stream_budget(&self) -> usize {
-        self.limit().unwrap_or_else(|| *HOST_BYTES) as usize / 4
+        self.available() as usize / 4
     }
 
     /// The bytes left below a level of pressure. Without a limit, the host's memory counts.
     pub(super) fn room_before(&self, pressure: Pressure) -> usize {
-        let limit = self.limit().unwrap_or_else(|| *HOST_BYTES);
+        let limit = self.available();
         let percent = match pressure {
             Pressure::Critical => CRITICAL_PERCENT,
             _ => SHORT_PERCENT,
@@ -219,7 +245,7 @@ impl Memory {
 
     /// The memory for the vital requests under way, and as much for the others.
     pub(super) fn request_budget(&self) -> usize {
-        let limit = self.limit().unwrap_or_else(|| *HOST_BYTES) as usize;
+        let limit = self.available() as usize;
         (self.room_before(Pressure::Critical) / 2).clamp(limit / 32, limit / 4)
     }
 

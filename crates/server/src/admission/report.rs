@@ -11,7 +11,6 @@ use tokio::time::{sleep, timeout};
 
 use super::cgroup::Cgroups;
 use crate::api::ApiState;
-use crate::metrics::resident_bytes;
 
 const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
 const LAG_INTERVAL: Duration = Duration::from_millis(20);
@@ -47,12 +46,9 @@ async fn follow_memory(api: &ApiState) {
         while began.elapsed() < LIMIT_INTERVAL {
             memory.set_limit(cgroups.limit());
             (api.metrics.memory_limit_bytes).set(memory.limit().unwrap_or(0) as f64);
-            let used = resident_bytes().unwrap_or(0);
-            memory.note(used);
+            api.calls.admission.footprints.check_memory();
             memory.note_leased_keys(api.publisher.version().state.kv().leased_key_count());
-            // No flood takes 4 GiB within the longer interval.
-            let is_far = memory.limit().is_none_or(|limit| limit > used + (4 << 30));
-            sleep(if is_far {
+            sleep(if memory.is_ample() {
                 LIMIT_INTERVAL
             } else {
                 MEMORY_INTERVAL
@@ -138,6 +134,7 @@ async fn follow_queues(api: &ApiState) {
         let farthest = round_trips.iter().map(|(_, it)| it.least).max();
         admission.resize(farthest.unwrap_or_default());
         api.contact.note_round_trip(farthest.unwrap_or_default());
+        admission.footprints.update_metric();
         let overload = admission.overload();
         api.metrics.overloaded.set(u8::from(overload.is_some()));
         users.values_mut().for_each(|it| *it = 0);

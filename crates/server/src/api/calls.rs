@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_coord::kv::KvOp;
 use quorate_coord::{Command, State};
+use quorate_heap::{BUFFER_BYTES_MIN, uncharged};
 use quorate_replica::admission::{Class, WriteCost};
 use quorate_replica::{Proposal, Refusal, Request, Response, Status};
 use quorate_types::{LogIndex, Revision};
@@ -46,6 +47,15 @@ fn releases(command: &Command, state: &State) -> bool {
     }
 }
 
+/// Moves a command out of its connection's buffers. The log and the state keep its bytes, so
+/// closing the connection would not free them. A clone would share them.
+fn detach(command: &mut Command) {
+    let copy = uncharged(|| postcard::from_bytes(&postcard::to_stdvec(command)?));
+    if let Ok(copy) = copy {
+        *command = copy;
+    }
+}
+
 impl Calls {
     /// Submits a call that needs no admission, or refuses it as overload if too many wait.
     pub(crate) fn submit(&self, request: Request, responder: Responder) {
@@ -57,9 +67,9 @@ impl Calls {
 
     /// Submits a call once it is admitted, and waits for its answer. If the server stops meanwhile,
     /// the outcome is unknown.
-    pub(crate) async fn call(&self, request: Request) -> Response {
+    pub(crate) async fn call(&self, mut request: Request) -> Response {
         let mut traced = self.traces.of_request();
-        let seat = match &request {
+        let seat = match &mut request {
             Request::Propose(proposal) => match self.admit(proposal).await {
                 Ok(seat) => Some(seat),
                 Err(refusal) => return Response::Refused(refusal),
@@ -104,7 +114,7 @@ impl Calls {
         }
     }
 
-    async fn admit(&self, proposal: &Proposal) -> Result<Seat, Refusal> {
+    async fn admit(&self, proposal: &mut Proposal) -> Result<Seat, Refusal> {
         let version = self.publisher.version();
         let cost = WriteCost::of(&proposal.command, &version.state);
         let user = match &proposal.command {
@@ -119,7 +129,12 @@ impl Calls {
         }
         // A waiting call must not keep an old version in memory.
         drop(version);
-        self.admission.admit_write(&user, cost).await
+        let seat = self.admission.admit_write(&user, cost).await?;
+        // A list's capacity can be twice its content, and its items larger than their encoding.
+        if cost.content_bytes() >= BUFFER_BYTES_MIN as u64 / 4 {
+            detach(&mut proposal.command);
+        }
+        Ok(seat)
     }
 
     /// The replica's status.

@@ -19,7 +19,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::{ApiState, REACH_TIMEOUT, convert, refusal};
 use crate::access::StandingRight;
-use crate::admission::ORIGIN;
+use crate::admission::{ORIGIN, footprint};
 use crate::publish::Batch;
 
 /// Messages queued for a slow node. Beyond that, its stream falls behind in the ring, which is
@@ -48,14 +48,14 @@ pub(super) fn start(
 ) -> ApiStream<SessionDown> {
     let (down, receiver) = mpsc::channel(QUEUE_ITEMS);
     let origin = ORIGIN.try_get().unwrap_or_default();
-    tokio::spawn(ORIGIN.scope(origin, async move {
+    tokio::spawn(footprint::inherit(ORIGIN.scope(origin, async move {
         api.metrics.node_streams.increment(1.0);
         tokio::select! {
             End = run(&api, caller, up, &down) => {}
             () = down.closed() => {}
         }
         api.metrics.node_streams.decrement(1.0);
-    }));
+    })));
     Box::pin(ReceiverStream::new(receiver))
 }
 

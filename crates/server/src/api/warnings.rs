@@ -35,7 +35,7 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
         api.peers.memory.shortage().map(|why| {
             Warning::new(
                 "memory_short",
-                format!("it refuses some writes: {why}; see docs/guides/overload.md#memory"),
+                format!("it refuses some writes: {why}; see docs/guides/memory.md"),
             )
         }),
         (api.peers.impostor.describe()).map(|it| Warning::new("peer_refused", it)),

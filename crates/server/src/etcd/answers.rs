@@ -22,7 +22,7 @@ use crate::admission::{Counted, Seat, answer_copies};
 pub(super) struct Large {
     _seat: Option<Arc<Seat>>,
     /// A write's memory, which encoding needs too.
-    pub(super) reserved: Option<Arc<Counted>>,
+    pub(super) reserved: Option<Arc<[Counted]>>,
     /// Counts the answer until the client port has it.
     unsent: Arc<Counted>,
 }

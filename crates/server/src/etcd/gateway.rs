@@ -277,11 +277,11 @@ async fn exchange(
     let kept = method.outlives_input.then(|| sender.clone());
     let feeding = {
         let method = Arc::clone(method);
-        tokio::spawn(async move {
+        tokio::spawn(crate::admission::footprint::inherit(async move {
             if !ended {
                 feed(&method, &mut values, &sender).await;
             }
-        })
+        }))
     };
     // Dropped with the answer: then the service's input ends, and the body is no longer read.
     let guard = (AbortOnDropHandle::new(feeding), kept);

@@ -11,6 +11,7 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use super::answers::LARGE_BYTES;
+use super::reservation::reserve_read;
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
 use crate::admission::turn::Pace;
 use crate::admission::{Counted, answer_copies};
@@ -48,6 +49,7 @@ impl Etcd {
         reserved: Option<Counted>,
         convert: impl FnOnce(&KvOpReply) -> T + Send + 'static,
     ) -> Result<Response<T>, Status> {
+        let more = self.reserve_rest(&reply, reserved.as_ref())?;
         let (keys, bytes) = convert::weight(&reply);
         if keys < MANY_KEYS && bytes < LARGE_BYTES {
             return Ok(Response::new(convert(&reply)));
@@ -56,7 +58,7 @@ impl Etcd {
             .build_aside(None, move || Ok((convert(&reply), bytes)))
             .await?;
         if let Some(large) = response.extensions_mut().get_mut::<super::answers::Large>() {
-            large.reserved = reserved.map(Arc::new);
+            large.reserved = Some(reserved.into_iter().chain(more).collect());
         }
         Ok(response)
     }
@@ -220,11 +222,11 @@ impl Kv for Etcd {
         let op = KvOp::Txn(convert::txn(&request)?);
         super::reservation::check_pairs(&op)?;
         checked(kv::check(&op, TXN_OPS_MAX))?;
-        let reserved = self.reserve(&caller, &op).await?;
         if let Some(Serializable(serializable)) = reads_only(&request) {
             return self.read_txn(&caller, serializable, op).await;
         }
         check_size(&request)?;
+        let reserved = self.reserve(&caller, &op).await?;
         let cost = super::quota::of_txn(&request, self.api.publisher.version().state.kv());
         self.check_quota(&caller, Some(&op), cost).await?;
         if super::restore::enters_queue(&op) {
@@ -425,12 +427,15 @@ impl Etcd {
             let reply = version.state.kv().read_txn(&txn);
             reply.map_err(|e| errors::of_kv(&e))
         };
+        let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
         if is_small {
             let reply = read(&version)?;
+            (admission.check_answer(convert::txn_weight(&reply).1)).map_err(errors::of_refusal)?;
             return Ok(Response::new(convert::txn_response(&reply, header)));
         }
         drop(version);
-        self.read_aside(caller, op, move |version, header| {
+        self.read_aside(caller, op.clone(), move |version, header| {
+            let _reserved = reserve_read(&admission, version.state.kv(), &op, copies)?;
             let reply = read(version)?;
             let (_, bytes) = convert::txn_weight(&reply);
             Ok((convert::txn_response(&reply, header), bytes))

@@ -1,12 +1,12 @@
 //! Sets memory aside for a write or a transaction, or refuses it. Later it would be too late: every
 //! server applies it and builds its answer, again at each restart.
 
-use quorate_coord::kv::{DeleteRange, KvOp, Range};
+use quorate_coord::kv::{DeleteRange, KvOp, KvOpReply, KvStore, Range};
 use tonic::Status;
 
 use super::kv::MANY_KEYS;
 use super::{Caller, Etcd, errors};
-use crate::admission::{BULK_ANSWER_BYTES, Counted, answer_copies};
+use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
 
 /// Each range may visit each put, at the port and again on every server.
 const PAIRS_MAX: usize = 10_000_000;
@@ -50,6 +50,30 @@ fn only_deletes(op: &KvOp) -> bool {
     }
 }
 
+fn check_room(bytes: usize, room: usize) -> Result<(), Status> {
+    match bytes > room {
+        true => Err(Status::resource_exhausted(format!(
+            "quorate: the request needs more than the {} MiB of memory that this server has left; \
+             set a limit on its reads, or delete at most 1,000 keys at a time",
+            room >> 20
+        ))),
+        false => Ok(()),
+    }
+}
+
+/// Sets memory aside for a transaction that only reads, by the version that it is about to read.
+pub(super) fn reserve_read(
+    admission: &Admission,
+    store: &KvStore,
+    op: &KvOp,
+    copies: usize,
+) -> Result<Option<Counted>, Status> {
+    let room = admission.room().max(BULK_ANSWER_BYTES);
+    let bytes = copies * (store.memory_for(op, usize::MAX, room)).expect("it may visit all keys");
+    check_room(bytes, room)?;
+    admission.reserve(bytes).map_err(errors::of_refusal)
+}
+
 impl Etcd {
     /// Keep the result until the answer is built.
     pub(super) async fn reserve(
@@ -77,23 +101,35 @@ impl Etcd {
         };
         let bytes = bytes * if only_deletes(op) { 1 } else { answer_copies() };
         // Each server may admit such a write at once, and all build each answer.
-        let is_local = only_deletes(op) || matches!(op, KvOp::Txn(txn) if txn.is_read_only());
-        let bytes = match is_local || bytes <= BULK_ANSWER_BYTES {
+        let bytes = match only_deletes(op) || bytes <= BULK_ANSWER_BYTES {
             true => bytes,
             false => bytes * self.api.membership.borrow().configuration.voters().len(),
         };
-        if bytes > room {
-            return Err(Status::resource_exhausted(format!(
-                "quorate: the request needs more than the {} MiB of memory that this server has \
-                 left; set a limit on its reads, or delete at most 1,000 keys at a time",
-                room >> 20
-            )));
-        }
+        check_room(bytes, room)?;
         // Small deletions are the way out of a shortage.
         if bytes <= BULK_ANSWER_BYTES && only_deletes(op) {
             return self.check_uncompacted(bytes).map(|()| None);
         }
         admission.reserve(bytes).map_err(errors::of_refusal)
+    }
+
+    /// Sets aside what an applied write's answer takes beyond its estimate: values may have grown
+    /// while it waited. Until it is encoded, the answer shares them with the key space.
+    pub(super) fn reserve_rest(
+        &self,
+        reply: &KvOpReply,
+        reserved: Option<&Counted>,
+    ) -> Result<Option<Counted>, Status> {
+        let needed = reply.memory_bytes() * answer_copies();
+        let rest = needed.saturating_sub(reserved.map_or(0, Counted::bytes));
+        // Any other code would tell the client that nothing was applied.
+        self.api.calls.admission.reserve(rest).map_err(|_| {
+            Status::unavailable(format!(
+                "quorate: the write was applied, but this server lacks the {} KiB of memory for \
+                 its answer; read the keys in a request of their own",
+                needed >> 10
+            ))
+        })
     }
 
     /// A deletion takes memory until it is compacted.

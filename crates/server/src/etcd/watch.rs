@@ -46,6 +46,7 @@ impl Etcd {
                 never = etcd.tick_watches(&stream) => never,
             }
         };
+        let hearing = crate::admission::footprint::inherit(hearing);
         let hearing = match meter {
             Some(meter) => tokio::spawn(meter.pace(hearing)),
             None => tokio::spawn(hearing),

@@ -5,15 +5,9 @@ use std::error::Error;
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::rt::TokioTimer;
 use hyper_util::server::conn::auto;
-use rustix::process::{Resource, getrlimit};
 
-const CONNECTIONS_MAX: u64 = 16_384;
-/// Connections on the separate port for probes.
-pub(crate) const PROBE_CONNECTIONS_MAX: usize = 32;
-/// File descriptors that clients cannot take: for the log, snapshots, peers and probes.
-const FILES_RESERVED: u64 = 512;
 /// Connections that wait to be accepted. Further ones are delayed by a second or more.
 const BACKLOG: i32 = 1_024;
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -30,12 +24,10 @@ const LATE_FRAMES_MAX: usize = 1 << 24;
 /// stream's window, which etcd's Go client fills with keep-alives of 15 bytes.
 const CONNECTION_WINDOW_BYTES: u32 = 64 * 1024 * 1024;
 /// What a client can send of a request before it learns of a refusal.
-pub(super) const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
+const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
 
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "it sent a large request at full memory, or has the most waiting requests on streams and unread answers"
-)]
+#[error("memory is short, and its buffers are among the largest")]
 pub(super) struct HoldsTooMuch;
 
 pub(crate) fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
@@ -44,15 +36,8 @@ pub(crate) fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     Ok(listener)
 }
 
-/// How many clients fit beside the files that the server needs itself.
-pub(crate) fn connections_max() -> usize {
-    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    let free = files - FILES_RESERVED.min(files / 2);
-    usize::try_from(free.min(CONNECTIONS_MAX)).expect("it is small")
-}
-
-pub(super) fn builder() -> auto::Builder<TokioExecutor> {
-    let mut builder = auto::Builder::new(TokioExecutor::new());
+pub(super) fn builder<E>(executor: E) -> auto::Builder<E> {
+    let mut builder = auto::Builder::new(executor);
     builder
         .http1()
         .timer(TokioTimer::new())

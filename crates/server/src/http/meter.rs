@@ -4,7 +4,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::AtomicUsize;
 use std::task::{Context, Poll, Waker, ready};
 
 use axum::body::Body;
@@ -16,10 +16,10 @@ use quorate_replica::Refusal;
 
 use super::kind::{Kind, streams_requests};
 use super::pacer::{Lane, Paced, Pacer, Running};
-use super::read_ahead::ReadAhead;
 pub(crate) use super::upload::SharedIntake;
 use super::upload::{CALL_BYTES, Upload};
 use crate::admission::backlog::{BACKLOG, Backlog, Queued};
+use crate::admission::footprint::Footprint;
 use crate::admission::{Admission, Budget, COUNTED_BYTES, Counted, Intake};
 use crate::{access, etcd};
 
@@ -43,16 +43,15 @@ pub(crate) struct Meter {
     request_bytes: Arc<AtomicUsize>,
     waiter_bytes: Arc<AtomicUsize>,
     vital_bytes: Arc<AtomicUsize>,
-    stream_bytes: Arc<AtomicUsize>,
     backlog: Arc<Backlog>,
-    connection: Arc<ReadAhead>,
+    footprint: Arc<Footprint>,
 }
 
 impl Meter {
     pub(super) fn new(
         admission: Arc<Admission>,
         pacer: &Arc<Pacer>,
-        connection: Arc<ReadAhead>,
+        footprint: Arc<Footprint>,
     ) -> Arc<Self> {
         Arc::new(Self {
             admission,
@@ -61,9 +60,8 @@ impl Meter {
             request_bytes: Arc::default(),
             waiter_bytes: Arc::default(),
             vital_bytes: Arc::default(),
-            stream_bytes: Arc::default(),
             backlog: Arc::default(),
-            connection,
+            footprint,
         })
     }
 
@@ -138,7 +136,11 @@ impl Meter {
             self.admission.check_stream(self.has_many_calls())?;
         }
         let mut intake = match kind == Kind::KeepAlive || kind == Kind::Vital && is_stream {
-            true => Intake::new(&self.admission, Budget::VitalStreams, &self.stream_bytes),
+            true => Intake::new(
+                &self.admission,
+                Budget::VitalStreams,
+                &self.footprint.vital_stream_bytes,
+            ),
             false => self.request_intake(kind),
         };
         let bytes = match kind {
@@ -173,10 +175,7 @@ impl Meter {
             true => SharedIntake::new(self.request_intake(kind)),
         };
         let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
-        // Leases and sessions depend on their streams.
-        let is_closable = !kind.is_vital() && self.stream_bytes.load(Relaxed) == 0;
-        let closable = is_closable.then(|| Arc::clone(&self.connection));
-        Upload::new(body, intake, closable, is_grpc, is_stream, turns)
+        Upload::new(body, intake, is_grpc, is_stream, turns)
     }
 
     fn check_answer(self: &Arc<Self>, kind: Kind, bytes: usize) -> Result<(), Refusal> {
@@ -262,7 +261,8 @@ struct Download {
 /// A piece of an answer, which counts as unsent until the connection drops it.
 struct Piece {
     bytes: Bytes,
-    _unsent: Counted,
+    /// For the server, and for the connection.
+    _unsent: [Counted; 2],
     _queued: Option<Queued>,
 }
 
@@ -328,7 +328,10 @@ impl HttpBody for Download {
             Ok(()) => {
                 let piece = |bytes| Piece {
                     bytes,
-                    _unsent: this.meter.admission.unsent(size),
+                    _unsent: [
+                        this.meter.admission.unsent(size),
+                        this.meter.footprint.count_unsent(size),
+                    ],
                     // A client may leave a stream unread for good.
                     _queued: (this.kind != Kind::Stream).then(|| this.meter.backlog.add(size)),
                 };

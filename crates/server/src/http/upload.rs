@@ -8,13 +8,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame, Incoming};
 use quorate_replica::Refusal;
-use quorate_replica::admission::BULK_BYTES;
 use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tokio::time::Sleep;
 
 use super::meter::Polled;
 use super::pacer::Paced;
-use super::read_ahead::ReadAhead;
 use super::request_size::RequestSize;
 use crate::admission::{DECODED_COPIES, Intake, SMALL_BYTES};
 use crate::etcd;
@@ -67,8 +65,6 @@ type Piece = (Frame<Bytes>, usize);
 pub(super) struct Upload {
     body: Incoming,
     intake: SharedIntake,
-    /// The connection, if a large request may close it.
-    closable: Option<Arc<ReadAhead>>,
     size: RequestSize,
     is_stream: bool,
     deadline: Option<Pin<Box<Sleep>>>,
@@ -82,7 +78,6 @@ impl Upload {
     pub(super) fn new(
         body: Incoming,
         intake: SharedIntake,
-        closable: Option<Arc<ReadAhead>>,
         is_grpc: bool,
         is_stream: bool,
         turns: Option<Paced>,
@@ -90,7 +85,6 @@ impl Upload {
         Self {
             body,
             intake,
-            closable,
             size: RequestSize::new(is_grpc),
             is_stream,
             deadline: None,
@@ -137,11 +131,6 @@ impl Upload {
             if completed > 0 && self.deadline.take().is_some() {
                 self.intake.clear();
             }
-        }
-        if let Some(connection) = &self.closable
-            && bytes as u64 >= BULK_BYTES
-        {
-            connection.close_if_memory_is_full();
         }
         if bytes >= SMALL_BYTES {
             if !self.body.is_end_stream() && self.deadline.is_none() {

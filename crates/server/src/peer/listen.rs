@@ -32,8 +32,6 @@ use crate::threads::inbox::Inbox;
 use crate::tls::{Names, Port};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Maximum number of handshakes at once; further connections are closed.
-const HANDSHAKES_MAX: usize = 64;
 /// How long a clone's connection stays open and unread, so that it does not dial again at once.
 const CLONE_PAUSE: Duration = Duration::from_secs(2);
 /// Such segments fit IPv6's least MTU. A tunnel that drops larger ones would pass a leader's
@@ -51,6 +49,8 @@ pub(crate) fn limit_segments(listener: &std::net::TcpListener) {
 
 pub(crate) struct PeerListener {
     pub(crate) listener: TcpListener,
+    /// Maximum number of handshakes at once; further connections are closed.
+    pub(crate) handshakes_max: usize,
     pub(crate) introduction: Arc<Introduction>,
     /// Receives addresses of peers that the log does not have yet.
     pub(crate) members: watch::Sender<Arc<Known>>,
@@ -93,6 +93,7 @@ pub(crate) fn configure(stream: &TcpStream) -> io::Result<()> {
 pub(crate) async fn accept_forever(parts: PeerListener) {
     let PeerListener {
         listener,
+        handshakes_max,
         introduction,
         members,
         tls,
@@ -113,7 +114,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
         readers: Mutex::default(),
         logged: Mutex::default(),
     });
-    let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
+    let handshakes = Arc::new(Semaphore::new(handshakes_max));
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}

@@ -20,6 +20,7 @@ use tokio::sync::oneshot;
 
 use super::body::BYTES_MAX;
 use crate::admission::ORIGIN;
+use crate::admission::footprint::Footprint;
 use crate::http::meter::{Meter, SharedIntake};
 
 /// The subprotocol before the token, which is confirmed to the caller.
@@ -50,7 +51,7 @@ where
     let origin = ORIGIN.try_get().unwrap_or_default();
     let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(BYTES_MAX);
     let upgrade = upgrade.read_buffer_size(READ_BYTES);
-    upgrade.on_upgrade(async move |socket| {
+    let serve = async move |socket: WebSocket| {
         let _intake = intake;
         let (mut told, said) = socket.split();
         let (said, left) = values(said);
@@ -72,6 +73,16 @@ where
         // The caller may have disconnected.
         let _ = told.send_all(&mut std::pin::pin!(messages)).await;
         let _ = told.close().await;
+    };
+    let footprint = Footprint::current();
+    upgrade.on_upgrade(async move |socket| match footprint {
+        Some(footprint) => {
+            let evicted = footprint.evicted.clone();
+            evicted
+                .run_until_cancelled(footprint.measure(serve(socket)))
+                .await;
+        }
+        None => serve(socket).await,
     })
 }
 

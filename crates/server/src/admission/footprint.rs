@@ -1,0 +1,154 @@
+//! Measures the memory of each client connection, whatever library or handler holds it
+//! (docs/guides/memory.md#connections). [`eviction`](super::eviction) decides which to close.
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, Weak};
+
+use futures_util::future::Either;
+use metrics::Gauge;
+use quorate_heap::Account;
+use tokio_util::sync::CancellationToken;
+
+use super::eviction::{Usage, victims};
+use super::memory::Memory;
+use super::{Counted, lock};
+use crate::metrics::resident_bytes;
+
+/// Memory is checked whenever buffers have grown by this much, since a flood delays timers.
+const CHECK_BYTES: usize = 4 << 20;
+
+tokio::task_local! {
+    static CURRENT: Arc<Footprint>;
+}
+
+/// The footprints of all open connections.
+pub(crate) struct Footprints {
+    memory: Arc<Memory>,
+    open: Mutex<BTreeMap<u64, Weak<Footprint>>>,
+    serial: AtomicU64,
+    unchecked_bytes: AtomicUsize,
+    total_bytes: Gauge,
+}
+
+impl Footprints {
+    pub(super) fn new(memory: Arc<Memory>, total_bytes: Gauge) -> Arc<Self> {
+        Arc::new(Self {
+            memory,
+            open: Mutex::default(),
+            serial: AtomicU64::new(0),
+            unchecked_bytes: AtomicUsize::new(0),
+            total_bytes,
+        })
+    }
+
+    pub(crate) fn open(self: &Arc<Self>) -> Arc<Footprint> {
+        let footprint = Arc::new(Footprint {
+            all: Arc::clone(self),
+            serial: self.serial.fetch_add(1, Relaxed),
+            account: Account::default(),
+            calls: Arc::default(),
+            unsent_bytes: Arc::default(),
+            vital_stream_bytes: Arc::default(),
+            evicted: CancellationToken::new(),
+        });
+        lock(&self.open).insert(footprint.serial, Arc::downgrade(&footprint));
+        footprint
+    }
+
+    fn list(&self) -> Vec<Arc<Footprint>> {
+        lock(&self.open)
+            .values()
+            .filter_map(Weak::upgrade)
+            .collect()
+    }
+
+    pub(super) fn update_metric(&self) {
+        let bytes: usize = self.list().iter().map(|it| it.account.bytes()).sum();
+        self.total_bytes.set(bytes as f64);
+    }
+
+    /// Reads the process's memory use, and closes the connections that hold too much of it.
+    pub(super) fn check_memory(&self) {
+        self.memory.note(resident_bytes().unwrap_or(0));
+        let Some(budget) = self.memory.connection_budget() else {
+            return;
+        };
+        let mut open = self.list();
+        open.retain(|it| !it.evicted.is_cancelled());
+        let usages = Vec::from_iter(open.iter().map(|it| it.usage()));
+        for index in victims(&usages, budget) {
+            open[index].evicted.cancel();
+        }
+    }
+
+    fn note_growth(&self, bytes: usize) {
+        if bytes > 0 && self.unchecked_bytes.fetch_add(bytes, Relaxed) + bytes >= CHECK_BYTES {
+            self.unchecked_bytes.store(0, Relaxed);
+            self.check_memory();
+        }
+    }
+}
+
+/// One connection's memory. Run each of its tasks by [`measure`](Self::measure) or [`inherit`].
+pub(crate) struct Footprint {
+    all: Arc<Footprints>,
+    serial: u64,
+    account: Account,
+    calls: Arc<AtomicUsize>,
+    unsent_bytes: Arc<AtomicUsize>,
+    /// What admission has granted to its streams of sessions and keep-alives.
+    pub(crate) vital_stream_bytes: Arc<AtomicUsize>,
+    /// Cancelled when the connection has to close.
+    pub(crate) evicted: CancellationToken,
+}
+
+impl Footprint {
+    /// That of the current task, if it works for a client.
+    pub(crate) fn current() -> Option<Arc<Self>> {
+        CURRENT.try_get().ok()
+    }
+
+    /// Charges this connection for the buffers that a task allocates.
+    pub(crate) fn measure<F: Future>(self: Arc<Self>, task: F) -> impl Future<Output = F::Output> {
+        let mut task = Box::pin(CURRENT.scope(Arc::clone(&self), task));
+        poll_fn(move |cx| {
+            let before = self.account.bytes();
+            let polled = self.account.charge(|| task.as_mut().poll(cx));
+            (self.all).note_growth(self.account.bytes().saturating_sub(before));
+            polled
+        })
+    }
+
+    pub(crate) fn count_call(&self) -> Counted {
+        Counted::add(&self.calls, 1)
+    }
+
+    pub(crate) fn count_unsent(&self, bytes: usize) -> Counted {
+        Counted::add(&self.unsent_bytes, bytes)
+    }
+
+    fn usage(&self) -> Usage {
+        Usage {
+            bytes: self.account.bytes(),
+            calls: self.calls.load(Relaxed),
+            unsent_bytes: self.unsent_bytes.load(Relaxed),
+            is_vital: self.vital_stream_bytes.load(Relaxed) > 0,
+        }
+    }
+}
+
+impl Drop for Footprint {
+    fn drop(&mut self) {
+        lock(&self.all.open).remove(&self.serial);
+    }
+}
+
+/// Charges the current connection for a task that one of its calls spawns.
+pub(crate) fn inherit<F: Future>(task: F) -> impl Future<Output = F::Output> {
+    match Footprint::current() {
+        Some(footprint) => Either::Left(footprint.measure(task)),
+        None => Either::Right(Box::pin(task)),
+    }
+}
