@@ -29,13 +29,17 @@ impl Usage {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ConnectionBudget {
     pub(super) excess_bytes: usize,
+    /// The part of that excess which connections without a vital stream may have.
+    pub(super) plain_excess_bytes: usize,
     pub(super) total_bytes: usize,
 }
 
 /// The indexes of the connections without which the others fit.
 pub(super) fn victims(usages: &[Usage], budget: ConnectionBudget) -> Vec<usize> {
     let mut usages = usages.to_vec();
-    let mut victims = shed(&mut usages, budget.excess_bytes, Usage::excess_bytes);
+    let plain_excess = |it: &Usage| if it.is_vital { 0 } else { it.excess_bytes() };
+    let mut victims = shed(&mut usages, budget.plain_excess_bytes, plain_excess);
+    victims.extend(shed(&mut usages, budget.excess_bytes, Usage::excess_bytes));
     victims.extend(shed(&mut usages, budget.total_bytes, |it| it.bytes));
     victims
 }
@@ -69,6 +73,7 @@ mod tests {
 
     const BUDGET: ConnectionBudget = ConnectionBudget {
         excess_bytes: 10 << 20,
+        plain_excess_bytes: 10 << 20,
         total_bytes: 100 << 20,
     };
 
@@ -91,6 +96,16 @@ mod tests {
     fn a_flood_on_vital_streams_closes_only_its_own_connection() {
         let usages = [usage(2, false), usage(1, true), usage(30, true)];
         assert_eq!(victims(&usages, BUDGET), [2]);
+    }
+
+    #[test]
+    fn a_tight_budget_for_plain_connections_spares_vital_ones() {
+        let budget = ConnectionBudget {
+            plain_excess_bytes: 1 << 20,
+            ..BUDGET
+        };
+        let usages = [usage(2, false), usage(6, true), usage(1, false)];
+        assert_eq!(victims(&usages, budget), [0]);
     }
 
     #[test]

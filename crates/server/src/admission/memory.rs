@@ -198,9 +198,12 @@ impl Memory {
             // Other processes may be using the rest of the host's memory.
             None => resident >= limit / 8,
         };
+        let stops_writes = self.write_percent(0) >= CRITICAL_PERCENT;
         let free = (limit / 100 * CEILING_PERCENT).saturating_sub(resident);
         is_needed.then(|| ConnectionBudget {
             excess_bytes: (limit / 8) as usize,
+            // Leftover buffers must not keep writes refused.
+            plain_excess_bytes: (limit / if stops_writes { 64 } else { 8 }) as usize,
             total_bytes: (free * HELD_PER_FREE_BYTE).max(limit / 32) as usize,
         })
     }
