@@ -29,7 +29,7 @@ use index::{End, Index, Keys};
 pub use notice::{
     KvEvent, KvNotice, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatchStats, NO_WATCH_ID,
 };
-use piece::Piece;
+use piece::{Piece, Reader};
 use stream::Stream;
 
 /// The old events that each watch gets in one piece. Streams do not share them, and keep them until
@@ -368,9 +368,14 @@ impl<W: Clone> KvWatches<W> {
         let from = self.dispatched + 1;
         let read = match watches.is_empty() {
             true => Ok(Piece::empty(newest)),
-            false => Piece::read(log, from, self.limits, &self.index, |it| {
-                &watches[&it].filter
-            }),
+            false => Piece::read(
+                Reader::Dispatch,
+                log,
+                from,
+                self.limits,
+                &self.index,
+                |it| &watches[&it].filter,
+            ),
         };
         let Piece {
             found,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::index::{Index, Keys};
-use super::piece::Piece;
+use super::piece::{Piece, Reader};
 use super::{Filter, KvEvent, KvLog, KvStreamId, KvWatchLimits, WatchKey};
 
 /// Watches of a stream that were behind when it called [`take`](super::KvWatches::take).
@@ -92,14 +92,15 @@ impl KvCatchUp {
         };
         if from <= log.revision() {
             let filter_of = |watch| &self.watches[&watch].1;
-            let piece = match Piece::read(log, from, self.limits, &index, filter_of) {
-                Ok(piece) => piece,
-                // One watch alone is never too many. The others stay behind.
-                Err(heaviest) => {
-                    self.watches.retain(|key, _| *key == heaviest[0]);
-                    return self.scan(log);
-                }
-            };
+            let piece =
+                match Piece::read(Reader::CatchUp, log, from, self.limits, &index, filter_of) {
+                    Ok(piece) => piece,
+                    // One watch alone is never too many. The others stay behind.
+                    Err(heaviest) => {
+                        self.watches.retain(|key, _| *key == heaviest[0]);
+                        return self.scan(log);
+                    }
+                };
             caught.through = piece.through;
             caught.found = piece.found;
         }

@@ -11,6 +11,16 @@ use super::{Filter, KvEvent, KvLog, KvWatchLimits, WatchKey};
 /// How often the changes of one revision may match a watch, beyond once each. A revision is never
 /// split, so a large one is read for fewer watches at a time instead.
 const MATCHES_MAX: usize = 32_768;
+/// Dispatch does not count this many matches of each watch, so that narrow watches stay synced.
+const DISPATCHED_PER_WATCH: usize = 64;
+
+/// Who reads a piece.
+#[derive(Clone, Copy)]
+pub(super) enum Reader {
+    /// It delays all other clients, so it leaves a large revision to the catch-up.
+    Dispatch,
+    CatchUp,
+}
 
 pub(super) struct Piece {
     /// The events of each watch.
@@ -35,6 +45,7 @@ impl Piece {
     /// # Errors
     /// A revision is too large for so many watches. These got the most of it.
     pub(super) fn read<'a>(
+        reader: Reader,
         log: &impl KvLog,
         from: u64,
         limits: KvWatchLimits,
@@ -43,7 +54,7 @@ impl Piece {
     ) -> Result<Self, Vec<WatchKey>> {
         let newest = log.revision();
         let mut piece = Self::empty(from - 1);
-        let (mut changes, mut bytes, mut matches) = (0, 0, 0);
+        let (mut changes, mut bytes, mut matches) = (0_usize, 0, 0);
         for change in log.changes(from) {
             let revision = change.mod_revision();
             assert!(
@@ -56,9 +67,13 @@ impl Piece {
                 piece.more = true;
                 return Ok(piece);
             }
+            let uncounted = match reader {
+                Reader::Dispatch => changes.min(DISPATCHED_PER_WATCH * piece.found.len()),
+                Reader::CatchUp => changes,
+            };
             if revision > piece.through {
                 matches = 0;
-            } else if matches > changes + MATCHES_MAX {
+            } else if matches > uncounted + MATCHES_MAX {
                 let mut heaviest = piece.heaviest();
                 // Watches that filter all changes out cost as much.
                 index.find(change.key(), &mut |watch| _ = heaviest.insert(watch));

@@ -823,6 +823,19 @@ fn a_large_revision_is_read_for_one_of_its_many_watches_at_a_time() {
     assert!(told.len() == 20 && told.iter().all(is_whole));
 }
 
+#[test]
+fn dispatch_leaves_a_huge_revision_to_the_catch_up_of_its_only_watch() {
+    let mut log = Log::new();
+    let (mut hub, stream) = hub(&log);
+    hub.create(stream, &spec("k", "l"), log.revision);
+    let keys = Vec::from_iter((0..40_000).map(|it| format!("k{it}")));
+    log.write(&Vec::from_iter(keys.iter().map(|it| (it.as_str(), None))));
+    assert!(hub.dispatch(&log, &mut Vec::new()), "it stops early");
+    dispatch(&mut hub, &log);
+    let told = drain(&mut hub, stream, &log);
+    assert!(matches!(told.last(), Some(KvNotice::Events { events, .. }) if events.len() == 40_000));
+}
+
 /// Lets 300 watches of a key catch up with 5,000 revisions, of which every `step`th changes that
 /// key. Returns how many finish first, and after how many events.
 fn served_until_one_is_synced(step: usize) -> (usize, usize) {
