@@ -76,6 +76,14 @@ impl KvStore {
         Ok(reply)
     }
 
+    /// The operations that a transaction would run, with those of nested ones.
+    pub(super) fn chosen_ops<'a>(&self, txn: &'a Txn) -> Vec<&'a KvOp> {
+        let (mut path, mut chosen) = (Vec::new(), Vec::new());
+        self.decide(txn, &mut path);
+        choose(txn, &mut path.iter(), &mut chosen);
+        chosen
+    }
+
     /// Evaluates the conditions of a transaction and of those nested in the chosen branches, in the
     /// order in which they appear.
     fn decide(&self, txn: &Txn, path: &mut Vec<bool>) {

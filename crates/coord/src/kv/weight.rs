@@ -55,8 +55,11 @@ impl KvOpReply {
 }
 
 impl KvStore {
-    /// How many stored keys an operation's reads cover at least, if that is over `keys_max`.
+    /// How many stored keys a transaction's reads return at least, if that is over `keys_max`.
     pub(crate) fn answer_keys_over(&self, op: &KvOp, keys_max: usize) -> Option<usize> {
+        let KvOp::Txn(txn) = op else {
+            return None;
+        };
         let upper_bound = |read: &Range, limit: usize| match read.revision {
             1.. => limit,
             _ => limit.min(self.index.live.len()),
@@ -68,9 +71,14 @@ impl KvStore {
             _ => self.count_up_to(&read.range, limit),
         };
         // The bound spares nearly all transactions a second visit of their keys.
-        (answer_keys(op, keys_max, &upper_bound) > keys_max)
-            .then(|| answer_keys(op, keys_max, &count))
-            .filter(|keys| *keys > keys_max)
+        if answer_keys(op, keys_max, &upper_bound) <= keys_max {
+            return None;
+        }
+        let mut keys = 0;
+        self.chosen_ops(txn).into_iter().find_map(|op| {
+            keys += answer_keys(op, keys_max - keys, &count);
+            (keys > keys_max).then_some(keys)
+        })
     }
 
     /// The number of keys in a range, counted up to `enough`.
@@ -267,6 +275,11 @@ mod tests {
             let op = txn([read.clone(), txn([read])]);
             assert_eq!(store.answer_keys_over(&op, keys), None);
             assert_eq!(store.answer_keys_over(&op, keys - 1), Some(keys));
+            let not_taken = KvOp::Txn(Txn {
+                failure: vec![op],
+                ..Txn::default()
+            });
+            assert_eq!(store.answer_keys_over(&not_taken, 0), None);
         }
     }
 
