@@ -197,6 +197,7 @@ pub(crate) struct Admission {
     request_bytes: AtomicUsize,
     vital_bytes: AtomicUsize,
     waiter_bytes: AtomicUsize,
+    release_bytes: AtomicUsize,
     stream_bytes: AtomicUsize,
     renewal_bytes: Arc<AtomicUsize>,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
@@ -224,6 +225,7 @@ impl Admission {
             request_bytes: AtomicUsize::new(0),
             vital_bytes: AtomicUsize::new(0),
             waiter_bytes: AtomicUsize::new(0),
+            release_bytes: AtomicUsize::new(0),
             stream_bytes: AtomicUsize::new(0),
             renewal_bytes: Arc::default(),
             buckets: Mutex::default(),
@@ -284,6 +286,23 @@ impl Admission {
             tokio::time::sleep(LAG_PAUSE_MAX / 50).await;
         }
         Ok(seat)
+    }
+
+    /// Admits a write that releases a lock. Behind its own connection's backlog it could be refused,
+    /// and clients do not retry it. So it then waits in a queue of its host, named by port 0.
+    pub(crate) async fn admit_release(
+        &self,
+        user: &Principal,
+        cost: WriteCost,
+    ) -> Result<Seat, Refusal> {
+        let mut origin = ORIGIN.try_get().unwrap_or_default();
+        if self.shares[cost.class as usize]
+            .lock()
+            .has_waiters(user, origin.address)
+        {
+            origin.address = origin.address.map(|it| SocketAddr::new(it.ip(), 0));
+        }
+        ORIGIN.scope(origin, self.admit_write(user, cost)).await
     }
 
     /// Waits until a read of many keys or groups may run. Keep the seat until its answer is
@@ -564,6 +583,37 @@ mod tests {
         assert!(patient.await.is_ok());
     }
 
+    #[tokio::test]
+    async fn a_release_passes_the_backlog_of_its_own_connection() {
+        let (admission, user) = start();
+        // Each takes the whole window.
+        let cost = WriteCost {
+            class: Class::Writes,
+            cost: Cost {
+                units: 1 << 20,
+                bytes: 1,
+            },
+            growth: Growth::None,
+        };
+        let origin = Origin {
+            address: "127.0.0.1:7".parse().ok(),
+            ..Origin::default()
+        };
+        let admitted = AtomicUsize::new(0);
+        let write = async |number| {
+            let _seat = match number {
+                50 => admission.admit_release(&user, cost).await.unwrap(),
+                _ => admission.admit_write(&user, cost).await.unwrap(),
+            };
+            tokio::task::yield_now().await;
+            admitted.fetch_add(1, Ordering::Relaxed)
+        };
+        let places = ORIGIN
+            .scope(origin, futures_util::future::join_all((0..=50).map(write)))
+            .await;
+        assert!(places[50] < 5, "{places:?}");
+    }
+
     #[test]
     fn unread_answers_stop_further_large_ones_while_memory_is_short() {
         let (admission, _) = start();
@@ -606,6 +656,8 @@ mod tests {
         };
         let waiters = Vec::from_iter(std::iter::from_fn(|| hold(Budget::Waiters).ok()));
         assert!(!waiters.is_empty() && hold(Budget::Other).is_ok());
+        let others = Vec::from_iter(std::iter::from_fn(|| hold(Budget::Other).ok()));
+        assert!(!others.is_empty() && hold(Budget::Releases).is_ok());
     }
 
     #[tokio::test]

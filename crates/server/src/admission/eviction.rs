@@ -1,19 +1,20 @@
-//! Chooses the connections to close while memory is short (docs/guides/memory.md#connections).
+//! Chooses the connections to close for their memory (docs/guides/memory.md#connections).
 //! Refusing calls does not help here: only the end of a connection frees its buffers.
 
 use std::cmp::Reverse;
 
 /// The buffers of an ordinary connection, with TLS.
 const CONNECTION_BYTES: usize = 128 << 10;
-/// The buffers of an ordinary open call or stream.
-const CALL_BYTES: usize = 32 << 10;
+/// An open call's place in the tables of HTTP/2. With more, idle streams would hide a flood.
+const CALL_BYTES: usize = 1 << 10;
 
 /// A connection's measured memory, and what explains it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Usage {
     pub(super) bytes: usize,
     pub(super) calls: usize,
-    pub(super) unsent_bytes: usize,
+    /// What admission has counted for its requests and unread answers.
+    pub(super) admitted_bytes: usize,
     /// Whether it has a stream of a session or of keep-alives.
     pub(super) is_vital: bool,
 }
@@ -21,7 +22,8 @@ pub(super) struct Usage {
 impl Usage {
     /// What it holds beyond the calls and answers that admission has let in.
     fn excess_bytes(&self) -> usize {
-        (self.bytes).saturating_sub(CONNECTION_BYTES + self.calls * CALL_BYTES + self.unsent_bytes)
+        (self.bytes)
+            .saturating_sub(CONNECTION_BYTES + self.calls * CALL_BYTES + self.admitted_bytes)
     }
 }
 
@@ -109,10 +111,19 @@ mod tests {
     }
 
     #[test]
+    fn idle_streams_hide_no_flood() {
+        let flood = Usage {
+            calls: 1_500,
+            ..usage(12, true)
+        };
+        assert_eq!(victims(&[flood], BUDGET), [0]);
+    }
+
+    #[test]
     fn admitted_calls_and_answers_count_only_against_the_total() {
         let busy = Usage {
             calls: 1_024,
-            unsent_bytes: 28 << 20,
+            admitted_bytes: 59 << 20,
             ..usage(60, false)
         };
         assert!(victims(&[busy], BUDGET).is_empty());

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::eviction::{Usage, victims};
 use super::memory::Memory;
-use super::{Counted, lock};
+use super::{Budget, Counted, lock};
 use crate::metrics::resident_bytes;
 
 /// Memory is checked whenever buffers have grown by this much, since a flood delays timers.
@@ -50,7 +50,7 @@ impl Footprints {
             account: Account::default(),
             calls: Arc::default(),
             unsent_bytes: Arc::default(),
-            vital_stream_bytes: Arc::default(),
+            intake_bytes: Default::default(),
             evicted: CancellationToken::new(),
         });
         lock(&self.open).insert(footprint.serial, Arc::downgrade(&footprint));
@@ -98,8 +98,8 @@ pub(crate) struct Footprint {
     account: Account,
     calls: Arc<AtomicUsize>,
     unsent_bytes: Arc<AtomicUsize>,
-    /// What admission has granted to its streams of sessions and keep-alives.
-    pub(crate) vital_stream_bytes: Arc<AtomicUsize>,
+    /// What it holds of each [`Budget`].
+    intake_bytes: [Arc<AtomicUsize>; 5],
     /// Cancelled when the connection has to close.
     pub(crate) evicted: CancellationToken,
 }
@@ -129,12 +129,21 @@ impl Footprint {
         Counted::add(&self.unsent_bytes, bytes)
     }
 
+    pub(crate) fn intake_bytes(&self, budget: Budget) -> &Arc<AtomicUsize> {
+        &self.intake_bytes[budget as usize]
+    }
+
     fn usage(&self) -> Usage {
+        let held = |budget| self.intake_bytes(budget).load(Relaxed);
+        let requests = held(Budget::VitalRequests)
+            + held(Budget::Waiters)
+            + held(Budget::Releases)
+            + held(Budget::Other);
         Usage {
             bytes: self.account.bytes(),
             calls: self.calls.load(Relaxed),
-            unsent_bytes: self.unsent_bytes.load(Relaxed),
-            is_vital: self.vital_stream_bytes.load(Relaxed) > 0,
+            admitted_bytes: requests + self.unsent_bytes.load(Relaxed),
+            is_vital: held(Budget::VitalStreams) > 0,
         }
     }
 }

@@ -50,6 +50,8 @@ pub(crate) enum Budget {
     VitalRequests,
     /// Calls that wait for a lock, and may do so for hours.
     Waiters,
+    /// Calls that may release a lock.
+    Releases,
     Other,
 }
 
@@ -80,6 +82,7 @@ impl Intake {
             Budget::VitalStreams => &self.admission.stream_bytes,
             Budget::VitalRequests => &self.admission.vital_bytes,
             Budget::Waiters => &self.admission.waiter_bytes,
+            Budget::Releases => &self.admission.release_bytes,
             Budget::Other => &self.admission.request_bytes,
         }
     }
@@ -97,7 +100,9 @@ impl Intake {
         let bytes_max = match self.budget {
             Budget::VitalStreams if memory.is_at_limit_with(0) => 0,
             Budget::VitalStreams => memory.stream_budget(),
-            Budget::VitalRequests | Budget::Waiters | Budget::Other => memory.request_budget(),
+            Budget::VitalRequests | Budget::Waiters | Budget::Releases | Budget::Other => {
+                memory.request_budget()
+            }
         };
         match own + total <= bytes_max {
             true => Ok(()),
@@ -117,7 +122,7 @@ impl Intake {
         self.admission.refuse(match self.budget {
             Budget::VitalStreams | Budget::VitalRequests => Class::VitalWrites,
             Budget::Other if self.bytes > ASSURED_BYTES => Class::BulkWrites,
-            Budget::Waiters | Budget::Other => Class::Writes,
+            Budget::Waiters | Budget::Releases | Budget::Other => Class::Writes,
         })
     }
 

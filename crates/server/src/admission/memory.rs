@@ -193,17 +193,18 @@ impl Memory {
     /// `None` while there is no reason to close a connection.
     pub(super) fn connection_budget(&self) -> Option<ConnectionBudget> {
         let (limit, resident) = (self.available(), self.resident.load(Ordering::Relaxed));
-        let is_needed = match self.limit() {
-            Some(_) => self.write_percent(0) >= SHORT_PERCENT,
-            // Other processes may be using the rest of the host's memory.
-            None => resident >= limit / 8,
-        };
-        let stops_writes = self.write_percent(0) >= CRITICAL_PERCENT;
-        let free = (limit / 100 * CEILING_PERCENT).saturating_sub(resident);
-        is_needed.then(|| ConnectionBudget {
-            excess_bytes: (limit / 8) as usize,
+        let (excess_bytes, plain_excess_bytes) = match Pressure::at_percent(self.write_percent(0)) {
+            Pressure::None if resident < limit / 4 => return None,
+            // A buffer that grows is held twice for a moment.
+            Pressure::None => (limit / 4, limit / 4),
+            Pressure::Short => (limit / 8, limit / 8),
             // Leftover buffers must not keep writes refused.
-            plain_excess_bytes: (limit / if stops_writes { 64 } else { 8 }) as usize,
+            Pressure::Critical | Pressure::Exhausted => (limit / 8, limit / 64),
+        };
+        let free = (limit / 100 * CEILING_PERCENT).saturating_sub(resident);
+        Some(ConnectionBudget {
+            excess_bytes: excess_bytes as usize,
+            plain_excess_bytes: plain_excess_bytes as usize,
             total_bytes: (free * HELD_PER_FREE_BYTE).max(limit / 32) as usize,
         })
     }

@@ -124,12 +124,16 @@ impl Calls {
             _ => None,
         };
         let user = sharer(user, &proposal.principal);
-        if cost.class != Class::VitalWrites && !releases(&proposal.command, &version.state) {
+        let is_release = releases(&proposal.command, &version.state);
+        if cost.class != Class::VitalWrites && !is_release {
             self.admission.check_rate(&version.state, user.as_str())?;
         }
         // A waiting call must not keep an old version in memory.
         drop(version);
-        let seat = self.admission.admit_write(&user, cost).await?;
+        let seat = match is_release {
+            true => self.admission.admit_release(&user, cost).await?,
+            false => self.admission.admit_write(&user, cost).await?,
+        };
         // A list's capacity can be twice its content, and its items larger than their encoding.
         if cost.content_bytes() >= BUFFER_BYTES_MIN as u64 / 4 {
             detach(&mut proposal.command);

@@ -33,6 +33,8 @@ pub(super) enum Kind {
     Stream,
     /// Like [`Other`](Self::Other), but waits for a later call, which must still find room.
     Waiter,
+    /// Like [`Other`](Self::Other), but may release a lock, which clients do not retry.
+    Release,
     /// Refused only before its request is complete.
     Other,
 }
@@ -60,6 +62,17 @@ impl Kind {
             }
             (_, "Lock" | "Campaign" | "lock" | "campaign") if path.starts_with("/v3") => {
                 Self::Waiter
+            }
+            ("/etcdserverpb.KV", "DeleteRange") | ("/etcdserverpb.Lease", "LeaseRevoke") => {
+                Self::Release
+            }
+            (service, "revoke") if service.starts_with("/v3") && service.ends_with("/lease") => {
+                Self::Release
+            }
+            (_, "deleterange" | "Unlock" | "unlock" | "Resign" | "resign")
+                if path.starts_with("/v3") =>
+            {
+                Self::Release
             }
             ("/v3electionpb.Election", "Leader") => Self::Read,
             ("", "metrics") => Self::Scrape,

@@ -27,7 +27,7 @@ const CONNECTION_WINDOW_BYTES: u32 = 64 * 1024 * 1024;
 const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
 
 #[derive(Debug, thiserror::Error)]
-#[error("memory is short, and its buffers are among the largest")]
+#[error("connections hold too much memory, and its buffers are among the largest")]
 pub(super) struct HoldsTooMuch;
 
 pub(crate) fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {

@@ -4,7 +4,6 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::task::{Context, Poll, Waker, ready};
 
 use axum::body::Body;
@@ -40,9 +39,6 @@ pub(crate) struct Meter {
     lane: Arc<Lane>,
     /// For the tasks that streams spawn. They never end, so they would starve new calls in `lane`.
     background_lane: Arc<Lane>,
-    request_bytes: Arc<AtomicUsize>,
-    waiter_bytes: Arc<AtomicUsize>,
-    vital_bytes: Arc<AtomicUsize>,
     backlog: Arc<Backlog>,
     footprint: Arc<Footprint>,
 }
@@ -57,9 +53,6 @@ impl Meter {
             admission,
             lane: pacer.lane(),
             background_lane: pacer.lane(),
-            request_bytes: Arc::default(),
-            waiter_bytes: Arc::default(),
-            vital_bytes: Arc::default(),
             backlog: Arc::default(),
             footprint,
         })
@@ -136,11 +129,7 @@ impl Meter {
             self.admission.check_stream(self.has_many_calls())?;
         }
         let mut intake = match kind == Kind::KeepAlive || kind == Kind::Vital && is_stream {
-            true => Intake::new(
-                &self.admission,
-                Budget::VitalStreams,
-                &self.footprint.vital_stream_bytes,
-            ),
+            true => self.intake(Budget::VitalStreams),
             false => self.request_intake(kind),
         };
         let bytes = match kind {
@@ -151,14 +140,16 @@ impl Meter {
     }
 
     fn request_intake(&self, kind: Kind) -> Intake {
-        let (budget, account) = match kind {
-            Kind::Vital | Kind::KeepAlive => (Budget::VitalRequests, &self.vital_bytes),
-            Kind::Waiter => (Budget::Waiters, &self.waiter_bytes),
-            Kind::Read | Kind::Scrape | Kind::Stream | Kind::Other => {
-                (Budget::Other, &self.request_bytes)
-            }
-        };
-        Intake::new(&self.admission, budget, account)
+        self.intake(match kind {
+            Kind::Vital | Kind::KeepAlive => Budget::VitalRequests,
+            Kind::Waiter => Budget::Waiters,
+            Kind::Release => Budget::Releases,
+            Kind::Read | Kind::Scrape | Kind::Stream | Kind::Other => Budget::Other,
+        })
+    }
+
+    fn intake(&self, budget: Budget) -> Intake {
+        Intake::new(&self.admission, budget, self.footprint.intake_bytes(budget))
     }
 
     fn upload(
@@ -188,7 +179,12 @@ impl Meter {
                 admission.check_stream(is_heavy && admission.has_backlog())
             }
             Kind::Scrape if !self.backlog.is_empty() => admission.check_answer(COUNTED_BYTES),
-            Kind::Scrape | Kind::Vital | Kind::KeepAlive | Kind::Waiter | Kind::Other => Ok(()),
+            Kind::Scrape
+            | Kind::Vital
+            | Kind::KeepAlive
+            | Kind::Waiter
+            | Kind::Release
+            | Kind::Other => Ok(()),
         }
     }
 
