@@ -1,4 +1,4 @@
-//! Measures who holds memory. The libraries for HTTP/2, TLS and gRPC keep buffers whose size they
+//! Attributes heap memory to owners. The HTTP/2, TLS and gRPC libraries keep buffers whose size they
 //! neither report nor limit.
 //!
 //! Install [`Metered`] as the global allocator, and run a client's work inside
@@ -29,7 +29,7 @@ thread_local! {
 pub struct Account(Arc<AtomicUsize>);
 
 impl Account {
-    /// Their total capacity. It stays 0 unless the global allocator is [`Metered`].
+    /// The buffers' total capacity. Always 0 unless the global allocator is [`Metered`].
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.0.load(Relaxed)

@@ -3,10 +3,10 @@
 
 use rustix::process::{Resource, getrlimit};
 
-/// With fewer, a server would have none for clients.
+/// With fewer, a server would have hardly any for clients.
 pub(crate) const OPEN_FILES_MIN: u64 = 128;
 const CLIENTS_MAX: u64 = 16_384;
-/// What a server with six peers opens for itself.
+/// Descriptors reserved for the log, snapshots and up to six peers.
 const OWN_MIN: u64 = 96;
 
 /// The most connections on each port.

@@ -420,7 +420,7 @@ async fn a_write_whose_answer_outgrows_its_estimate_says_that_it_was_applied() {
     let call = async |number: usize| {
         let key = format!("w{number}");
         let ops = match number {
-            // The others are estimated while this one waits among them.
+            // Grows the value after the transactions queued behind it have been estimated.
             100 => vec![RequestPut(put("grows", 1_400_000))],
             _ => [vec![RequestPut(put(&key, 1))], vec![get.clone(); 127]].concat(),
         };

@@ -17,7 +17,7 @@ const DISPATCHED_PER_WATCH: usize = 64;
 /// Who reads a piece.
 #[derive(Clone, Copy)]
 pub(super) enum Reader {
-    /// It delays all other clients, so it leaves a large revision to the catch-up.
+    /// Runs on the network thread, so it leaves a large revision to the catch-up.
     Dispatch,
     CatchUp,
 }

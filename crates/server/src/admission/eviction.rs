@@ -3,9 +3,9 @@
 
 use std::cmp::Reverse;
 
-/// The buffers of an ordinary connection, with TLS.
+/// The allowance for a connection's ordinary buffers.
 const CONNECTION_BYTES: usize = 128 << 10;
-/// An open call's place in the tables of HTTP/2. With more, idle streams would hide a flood.
+/// HTTP/2's state for one open call. A larger allowance would let idle streams hide a flood.
 const CALL_BYTES: usize = 1 << 10;
 
 /// A connection's measured memory, and what explains it.
@@ -36,7 +36,7 @@ pub(super) struct ConnectionBudget {
     pub(super) total_bytes: usize,
 }
 
-/// The indexes of the connections without which the others fit.
+/// The indexes of the connections to close, so that the rest fit the budget.
 pub(super) fn victims(usages: &[Usage], budget: ConnectionBudget) -> Vec<usize> {
     let mut usages = usages.to_vec();
     let plain_excess = |it: &Usage| if it.is_vital { 0 } else { it.excess_bytes() };

@@ -98,14 +98,14 @@ pub(crate) struct Footprint {
     account: Account,
     calls: Arc<AtomicUsize>,
     unsent_bytes: Arc<AtomicUsize>,
-    /// What it holds of each [`Budget`].
+    /// This connection's bytes in each [`Budget`].
     intake_bytes: [Arc<AtomicUsize>; 5],
     /// Cancelled when the connection has to close.
     pub(crate) evicted: CancellationToken,
 }
 
 impl Footprint {
-    /// That of the current task, if it works for a client.
+    /// The footprint of the connection that the current task serves, if any.
     pub(crate) fn current() -> Option<Arc<Self>> {
         CURRENT.try_get().ok()
     }
