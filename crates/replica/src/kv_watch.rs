@@ -18,6 +18,7 @@ use quorate_coord::kv::{Blob, KeyRange, KeyValue, KvChange, KvStore};
 
 mod catch_up;
 mod index;
+mod long;
 mod notice;
 mod piece;
 mod stream;
@@ -26,6 +27,7 @@ mod tests;
 
 pub use catch_up::{KvCatchUp, KvCaught};
 use index::{End, Index, Keys};
+use long::LongRevision;
 pub use notice::{
     KvEvent, KvNotice, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatchStats, NO_WATCH_ID,
 };
@@ -48,6 +50,9 @@ pub trait KvLog {
     }
     /// The changes from a revision on, in order. Not before [`compacted`](Self::compacted).
     fn changes(&self, from: u64) -> impl Iterator<Item = &KvChange>;
+    /// One revision's changes after the first `skipped`, which cost nothing. Not before
+    /// [`own_compacted`](Self::own_compacted).
+    fn changes_of(&self, revision: u64, skipped: usize) -> impl Iterator<Item = &KvChange>;
     /// A key at a revision; `None` if that was compacted.
     fn at(&self, key: &[u8], revision: u64) -> Option<KeyValue>;
 }
@@ -67,6 +72,10 @@ impl KvLog for KvStore {
 
     fn changes(&self, from: u64) -> impl Iterator<Item = &KvChange> {
         self.changes(from)
+    }
+
+    fn changes_of(&self, revision: u64, skipped: usize) -> impl Iterator<Item = &KvChange> {
+        self.changes_of(revision, skipped)
     }
 
     fn at(&self, key: &[u8], revision: u64) -> Option<KeyValue> {
@@ -128,6 +137,8 @@ pub struct KvWatches<W> {
     limits: KvWatchLimits,
     /// Synced watches have everything through this revision.
     dispatched: u64,
+    /// Set while the revision after `dispatched` is read in slices.
+    long: Option<LongRevision>,
     streams: BTreeMap<KvStreamId, Stream<W>>,
     watches: BTreeMap<WatchKey, Watch>,
     index: Index,
@@ -160,6 +171,7 @@ impl<W: Clone> KvWatches<W> {
         Self {
             limits,
             dispatched: revision,
+            long: None,
             streams: BTreeMap::new(),
             watches: BTreeMap::new(),
             index: Index::default(),
@@ -169,6 +181,11 @@ impl<W: Clone> KvWatches<W> {
             queued_bytes: 0,
             ids_given: 0,
         }
+    }
+
+    /// The last revision that dispatch has begun to read. A watch that needs it cannot be synced.
+    fn begun(&self) -> u64 {
+        self.dispatched + u64::from(self.long.is_some())
     }
 
     fn draw_id(&mut self) -> u64 {
@@ -223,7 +240,7 @@ impl<W: Clone> KvWatches<W> {
         let Some(keys) = keys_of(&spec.range) else {
             return self.refuse(stream, KvWatchRefusal::EmptyRange, newest);
         };
-        let dispatched = self.dispatched;
+        let begun = self.begun();
         let key = WatchKey(self.draw_id());
         let into = self.stream(stream);
         let Some(id) = into.choose_id(spec.id) else {
@@ -234,7 +251,7 @@ impl<W: Clone> KvWatches<W> {
             Ok(start) => start,
             Err(_) => 1,
         };
-        let synced = next_revision > dispatched;
+        let synced = next_revision > begun;
         into.watches.insert(id, key);
         if synced {
             self.index.insert(&keys, key);
@@ -364,42 +381,65 @@ impl<W: Clone> KvWatches<W> {
         if self.dispatched + 1 < log.own_compacted() {
             self.leap(log.own_compacted(), woken);
         }
-        let watches = &self.watches;
-        let from = self.dispatched + 1;
-        let read = match watches.is_empty() {
-            true => Ok(Piece::empty(newest)),
-            false => Piece::read(
-                Reader::Dispatch,
-                log,
-                from,
-                self.limits,
-                &self.index,
-                |it| &watches[&it].filter,
-            ),
+        let through = match self.long.take() {
+            _ if self.watches.is_empty() => newest,
+            Some(long) => self.dispatch_slice(long, log, woken),
+            None => self.dispatch_piece(log, woken),
         };
-        let Piece {
-            found,
-            through,
-            more,
-        } = match read {
-            Ok(piece) => piece,
-            Err(heaviest) => {
-                heaviest
-                    .into_iter()
-                    .for_each(|key| self.fall_behind(key, from, woken));
-                return true;
-            }
-        };
-        for (key, events) in found {
-            self.deliver(key, events, woken);
-        }
         self.dispatched = through;
         for id in Vec::from_iter(self.asking.iter().copied()) {
             if self.answer_progress(id) {
                 self.wake(id, woken);
             }
         }
-        more
+        through < newest
+    }
+
+    /// Delivers whole revisions. Returns the last one.
+    fn dispatch_piece(&mut self, log: &impl KvLog, woken: &mut Vec<W>) -> u64 {
+        let (from, limits) = (self.dispatched + 1, self.limits);
+        let filter_of = |key| &self.watches[&key].filter;
+        match Piece::read(Reader::Dispatch, log, from, limits, &self.index, filter_of) {
+            Ok(Piece { found, through }) => {
+                for (key, events) in found {
+                    self.deliver(key, events, woken);
+                }
+                self.long = (through < from).then(LongRevision::default);
+                through
+            }
+            Err(heaviest) => {
+                for key in heaviest {
+                    self.fall_behind(key, from, woken);
+                }
+                self.dispatched
+            }
+        }
+    }
+
+    /// Reads a slice of a long revision, and delivers the revision after the last one. Returns the
+    /// last revision that is delivered.
+    fn dispatch_slice(
+        &mut self,
+        mut long: LongRevision,
+        log: &impl KvLog,
+        woken: &mut Vec<W>,
+    ) -> u64 {
+        let revision = self.dispatched + 1;
+        let filter_of = |key| &self.watches[&key].filter;
+        let slice = long.read(log, revision, self.limits, &self.index, filter_of);
+        for key in slice.wide {
+            self.fall_behind(key, revision, woken);
+        }
+        if !slice.is_last {
+            self.long = Some(long);
+            return self.dispatched;
+        }
+        for (key, events) in long.into_events() {
+            if self.watches.contains_key(&key) {
+                self.deliver(key, events, woken);
+            }
+        }
+        revision
     }
 
     /// Skips changes that were compacted before they were dispatched, as after an installed
@@ -415,7 +455,7 @@ impl<W: Clone> KvWatches<W> {
         for key in lost {
             self.fall_behind(key, from, woken);
         }
-        self.dispatched = compacted - 1;
+        (self.dispatched, self.long) = (compacted - 1, None);
     }
 
     /// Queues events. If the queue is full, the watch falls behind.
@@ -505,7 +545,7 @@ impl<W: Clone> KvWatches<W> {
             compacted,
             found,
         } = caught;
-        let (mut notices, mut busy) = (Vec::new(), Vec::new());
+        let (mut notices, mut busy, begun) = (Vec::new(), Vec::new(), self.begun());
         for (key, events) in found {
             // Cancelled in the meantime; the queue has the answer to that.
             let Some(watch) = self.watches.get_mut(&key) else {
@@ -530,7 +570,7 @@ impl<W: Clone> KvWatches<W> {
                 });
             }
             watch.filter.next_revision = watch.filter.next_revision.max(through + 1);
-            if watch.filter.next_revision > self.dispatched {
+            if watch.filter.next_revision > begun {
                 watch.synced = true;
                 self.index.insert(&watch.keys, key);
                 self.behind -= 1;

@@ -3,6 +3,7 @@
 //! A key's version at a revision is found from its newest change. No map has the old versions: with
 //! every put, it would copy some of what it shares with the published version.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet, Vector};
@@ -83,7 +84,17 @@ impl History {
 
     /// The changes from a revision on.
     pub(super) fn changes(&self, from: u64) -> impl Iterator<Item = &KvChange> {
-        let focus = self.log.focus().narrow(self.position(from)..);
+        self.changes_at(self.position(from)..self.log.len())
+    }
+
+    /// The places in the log of one revision's changes.
+    pub(super) fn places(&self, revision: u64) -> Range<usize> {
+        self.position(revision)..self.position(revision + 1)
+    }
+
+    /// The changes at some places in the log.
+    pub(super) fn changes_at(&self, places: Range<usize>) -> impl Iterator<Item = &KvChange> {
+        let focus = self.log.focus().narrow(places);
         focus.into_iter().map(|filed| &filed.change)
     }
 

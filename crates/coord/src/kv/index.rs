@@ -135,6 +135,20 @@ impl Index {
         })
     }
 
+    /// One revision's changes after the first `skipped`, in the order of [`Self::changes`].
+    pub(super) fn changes_of(
+        &self,
+        revision: u64,
+        mut skipped: usize,
+    ) -> impl Iterator<Item = &KvChange> {
+        self.histories.iter().flat_map(move |history| {
+            let places = history.places(revision);
+            let skipped_here = skipped.min(places.len());
+            skipped -= skipped_here;
+            history.changes_at(places.start + skipped_here..places.end)
+        })
+    }
+
     /// The number of changes before a revision.
     pub(super) fn position(&self, revision: u64) -> usize {
         self.histories.iter().map(|it| it.position(revision)).sum()

@@ -107,6 +107,12 @@ impl KvStore {
         self.index.changes(from_revision.max(self.compacted()))
     }
 
+    /// One revision's changes after the first `skipped`, which are not visited. The revision must
+    /// not be before [`KvStore::own_compacted`].
+    pub fn changes_of(&self, revision: u64, skipped: usize) -> impl Iterator<Item = &KvChange> {
+        self.index.changes_of(revision, skipped)
+    }
+
     /// The keys attached to a lease, in order.
     pub fn lease_keys(&self, lease: u64) -> impl Iterator<Item = &Blob> {
         self.index

@@ -11,13 +11,11 @@ use super::{Filter, KvEvent, KvLog, KvWatchLimits, WatchKey};
 /// How often the changes of one revision may match a watch, beyond once each. A revision is never
 /// split, so a large one is read for fewer watches at a time instead.
 const MATCHES_MAX: usize = 32_768;
-/// Dispatch does not count this many matches of each watch, so that narrow watches stay synced.
-const DISPATCHED_PER_WATCH: usize = 64;
 
 /// Who reads a piece.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reader {
-    /// Runs on the network thread, so it leaves a large revision to the catch-up.
+    /// Runs on the network thread, so it stops before a [long revision](super::long).
     Dispatch,
     CatchUp,
 }
@@ -27,19 +25,9 @@ pub(super) struct Piece {
     pub(super) found: BTreeMap<WatchKey, Vec<Arc<KvEvent>>>,
     /// Everything from the start of the piece through this revision was read.
     pub(super) through: u64,
-    /// Whether the log continues.
-    pub(super) more: bool,
 }
 
 impl Piece {
-    pub(super) fn empty(through: u64) -> Self {
-        Self {
-            found: BTreeMap::new(),
-            through,
-            more: false,
-        }
-    }
-
     /// Reads whole revisions, starting at `from`, until a limit is reached.
     ///
     /// # Errors
@@ -53,8 +41,12 @@ impl Piece {
         filter_of: impl Fn(WatchKey) -> &'a Filter,
     ) -> Result<Self, Vec<WatchKey>> {
         let newest = log.revision();
-        let mut piece = Self::empty(from - 1);
-        let (mut changes, mut bytes, mut matches) = (0_usize, 0, 0);
+        let mut piece = Self {
+            found: BTreeMap::new(),
+            through: from - 1,
+        };
+        let (mut changes, mut bytes) = (0_usize, 0);
+        let (mut revision_changes, mut matches) = (0, 0);
         for change in log.changes(from) {
             let revision = change.mod_revision();
             assert!(
@@ -64,16 +56,14 @@ impl Piece {
             );
             let full = changes >= limits.piece_changes_max || bytes >= limits.piece_bytes_max;
             if full && revision > piece.through {
-                piece.more = true;
                 return Ok(piece);
             }
-            let uncounted = match reader {
-                Reader::Dispatch => changes.min(DISPATCHED_PER_WATCH * piece.found.len()),
-                Reader::CatchUp => changes,
-            };
             if revision > piece.through {
-                matches = 0;
-            } else if matches > uncounted + MATCHES_MAX {
+                (revision_changes, matches) = (0, 0);
+            } else if reader == Reader::Dispatch && revision_changes >= limits.piece_changes_max {
+                piece.end_before(revision);
+                return Ok(piece);
+            } else if matches > changes + MATCHES_MAX {
                 let mut heaviest = piece.heaviest();
                 // Watches that filter all changes out cost as much.
                 index.find(change.key(), &mut |watch| _ = heaviest.insert(watch));
@@ -83,28 +73,15 @@ impl Piece {
             }
             piece.through = revision;
             changes += 1;
-            // All watches share one of two events: with or without the previous version.
-            let (mut plain, mut with_prev) = (None, None);
-            let mut shared_bytes = 0;
+            revision_changes += 1;
+            let (mut shared, mut shared_bytes) = (SharedEvents::new(change), 0);
             index.find(change.key(), &mut |watch| {
                 matches += 1;
                 bytes += size_of::<KvEvent>();
-                let filter = filter_of(watch);
-                if !filter.wants(change) {
-                    return;
+                if let Some(event) = shared.get(filter_of(watch), log) {
+                    shared_bytes = shared_bytes.max(event.size_bytes());
+                    piece.found.entry(watch).or_default().push(event);
                 }
-                let event = if filter.prev_kv && !creates(change) {
-                    let prev = || log.at(change.key(), revision - 1);
-                    with_prev.get_or_insert_with(|| KvEvent::new(change.clone(), prev()))
-                } else {
-                    plain.get_or_insert_with(|| KvEvent::new(change.clone(), None))
-                };
-                shared_bytes = shared_bytes.max(event.size_bytes());
-                piece
-                    .found
-                    .entry(watch)
-                    .or_default()
-                    .push(Arc::clone(event));
             });
             bytes += shared_bytes;
         }
@@ -112,10 +89,51 @@ impl Piece {
         Ok(piece)
     }
 
+    /// Drops the events of the last revision, which was read in part.
+    fn end_before(&mut self, revision: u64) {
+        self.found.retain(|_, events| {
+            events.truncate(events.partition_point(|it| it.change.mod_revision() < revision));
+            !events.is_empty()
+        });
+        self.through = revision - 1;
+    }
+
     fn heaviest(&self) -> BTreeSet<WatchKey> {
         let mean = self.found.values().map(Vec::len).sum::<usize>() / self.found.len().max(1);
         let heavy = self.found.iter().filter(|(_, it)| it.len() >= mean);
         heavy.map(|(key, _)| *key).collect()
+    }
+}
+
+/// The events of one change. All watches share one of two: with or without the previous version.
+pub(super) struct SharedEvents<'a> {
+    change: &'a KvChange,
+    plain: Option<Arc<KvEvent>>,
+    with_prev: Option<Arc<KvEvent>>,
+}
+
+impl<'a> SharedEvents<'a> {
+    pub(super) fn new(change: &'a KvChange) -> Self {
+        Self {
+            change,
+            plain: None,
+            with_prev: None,
+        }
+    }
+
+    /// The event for a watch, unless its filter leaves the change out.
+    pub(super) fn get(&mut self, filter: &Filter, log: &impl KvLog) -> Option<Arc<KvEvent>> {
+        let change = self.change;
+        if !filter.wants(change) {
+            return None;
+        }
+        let event = if filter.prev_kv && !creates(change) {
+            let prev = || log.at(change.key(), change.mod_revision() - 1);
+            (self.with_prev).get_or_insert_with(|| KvEvent::new(change.clone(), prev()))
+        } else {
+            (self.plain).get_or_insert_with(|| KvEvent::new(change.clone(), None))
+        };
+        Some(Arc::clone(event))
     }
 }
 

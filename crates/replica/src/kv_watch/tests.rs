@@ -71,6 +71,11 @@ impl KvLog for Log {
         self.changes[start..].iter()
     }
 
+    fn changes_of(&self, revision: u64, skipped: usize) -> impl Iterator<Item = &KvChange> {
+        let changes = self.changes(revision).skip(skipped);
+        changes.take_while(move |it| it.mod_revision() == revision)
+    }
+
     fn at(&self, key: &[u8], revision: u64) -> Option<KeyValue> {
         (revision >= self.compacted)
             .then(|| self.whole_history_at(key, revision))
@@ -834,6 +839,37 @@ fn dispatch_leaves_a_huge_revision_to_the_catch_up_of_its_only_watch() {
     dispatch(&mut hub, &log);
     let told = drain(&mut hub, stream, &log);
     assert!(matches!(told.last(), Some(KvNotice::Events { events, .. }) if events.len() == 40_000));
+}
+
+#[test]
+fn a_long_revision_is_dispatched_in_slices_and_reaches_each_watch_whole() {
+    let mut log = Log::new();
+    let (mut hub, stream) = hub(&log);
+    for (key, end) in [("k0", ""), ("k9998", "l"), ("k1", "")] {
+        hub.create(stream, &spec(key, end), log.revision);
+    }
+    log.write(&[("k0", Some("before"))]);
+    log.revision += 1;
+    log.changes.extend((0..10_000).map(|it| KvChange::Delete {
+        key: format!("k{it}").as_str().into(),
+        mod_revision: 3,
+    }));
+    for _ in 0..4 {
+        assert!(hub.dispatch(&log, &mut Vec::new()));
+    }
+    let told = short(&drain(&mut hub, stream, &log));
+    assert_eq!(told, ["+0@1", "+1@1", "+2@1", "0:k0=before@2"]);
+    // Dispatch has passed the key of both.
+    let late = KvWatchSpec {
+        start_revision: 3,
+        ..spec("k1", "")
+    };
+    hub.create(stream, &late, log.revision);
+    hub.cancel(stream, 2, log.revision);
+    dispatch(&mut hub, &log);
+    assert_eq!(hub.stats().behind, 1);
+    let told = short(&drain(&mut hub, stream, &log));
+    assert_eq!(told[2..], ["0:-k0@3", "1:-k9998,-k9999@3", "3:-k1@3"]);
 }
 
 /// Lets 300 watches of a key catch up with 5,000 revisions, of which every `step`th changes that
