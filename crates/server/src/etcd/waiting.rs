@@ -17,12 +17,14 @@ use crate::publish::Publisher;
 const QUEUE_BATCHES: usize = 64;
 /// A key with more slashes is compared with each followed prefix instead.
 const LOOKUPS_MAX: usize = 16;
+/// Changes that are looked up at a time. The network thread may wait for the table meanwhile.
+const SLICE_CHANGES: usize = 1_024;
 
 /// The table.
 ///
 /// # Invariants
-/// - Every change through revision `seen` was looked at. An entry made while `seen` is `n` gets
-///   every later one.
+/// - Every change through revision `seen` was looked at. An entry gets every change after the
+///   version that was newest when it was made, and may get some earlier ones.
 /// - No key or prefix in it has an empty list.
 pub(crate) struct Waiting {
     table: Mutex<Table>,
@@ -117,7 +119,7 @@ impl Waiting {
                     let looked = tokio::task::spawn_blocking(move || {
                         let waiting = table.upgrade()?;
                         let version = waiting.publisher.version();
-                        waiting.lock().look(version.state.kv());
+                        waiting.look(version.state.kv());
                         Some(())
                     });
                     let looked = looked.await.expect("looking does not panic");
@@ -127,6 +129,26 @@ impl Waiting {
                 }
             });
         });
+    }
+
+    /// Wakes the waiters of all changes since the last call.
+    fn look(&self, store: &KvStore) {
+        let mut batches = HashMap::new();
+        let from = self.lock().first_wanted(store);
+        let mut changes = from.into_iter().flat_map(|from| store.changes(from));
+        loop {
+            let slice = Vec::from_iter(changes.by_ref().take(SLICE_CHANGES));
+            if slice.is_empty() {
+                break;
+            }
+            self.lock().look(&slice, &mut batches);
+        }
+        let batches = Vec::from_iter(batches.into_iter().map(|(prefix, it)| (prefix, it.into())));
+        let mut table = self.lock();
+        for (prefix, batch) in &batches {
+            table.send(prefix, batch);
+        }
+        table.seen = table.seen.max(store.revision());
     }
 }
 
@@ -142,25 +164,25 @@ impl Table {
         found.map(|(prefix, _)| prefix).collect()
     }
 
-    /// Wakes the waiters of all changes since the last call.
-    fn look(&mut self, store: &KvStore) {
+    /// The first revision to look at. `None` if there is none, or nobody waits.
+    fn first_wanted(&mut self, store: &KvStore) -> Option<u64> {
         let from = self.seen + 1;
-        if store.revision() < from {
-            return;
-        }
-        self.seen = store.revision();
-        if self.keys.is_empty() && self.prefixes.is_empty() {
-            return;
+        if store.revision() < from || self.keys.is_empty() && self.prefixes.is_empty() {
+            return None;
         }
         if store.own_compacted() > from {
             // A snapshot was installed, and the changes before it are unknown: wake everybody.
             let all = self.keys.values().flatten();
             all.for_each(|(_, woken)| woken.notify_one());
             self.prefixes.clear();
-            return;
+            return None;
         }
-        let mut batches: HashMap<&[u8], Vec<KvChange>> = HashMap::new();
-        for change in store.changes(from) {
+        Some(from)
+    }
+
+    /// Wakes the waiters of these changes, and adds each change to its followed prefixes' batches.
+    fn look(&self, changes: &[&KvChange], batches: &mut HashMap<Blob, Vec<KvChange>>) {
+        for &change in changes {
             if let KvChange::Delete { key, .. } = change
                 && let Some(list) = self.keys.get(key)
             {
@@ -170,20 +192,22 @@ impl Table {
                 continue;
             }
             for prefix in self.prefixes_of(change.key()) {
-                batches.entry(prefix).or_default().push(change.clone());
+                batches
+                    .entry(prefix.clone())
+                    .or_default()
+                    .push(change.clone());
             }
         }
-        let batches: Vec<(Blob, Changes)> = batches
-            .into_iter()
-            .map(|(prefix, batch)| (Blob::from(prefix), batch.into()))
-            .collect();
-        for (prefix, batch) in batches {
-            let list = self.prefixes.get_mut(&prefix).expect("it was found there");
-            // Drop followers that lag too far.
-            list.retain(|(_, sender)| sender.try_send(Arc::clone(&batch)).is_ok());
-            if list.is_empty() {
-                self.prefixes.remove(&prefix);
-            }
+    }
+
+    /// Sends a batch to a prefix's followers, and drops those that lag too far.
+    fn send(&mut self, prefix: &Blob, batch: &Changes) {
+        let Some(list) = self.prefixes.get_mut(prefix) else {
+            return;
+        };
+        list.retain(|(_, sender)| sender.try_send(Arc::clone(batch)).is_ok());
+        if list.is_empty() {
+            self.prefixes.remove(prefix);
         }
     }
 }
@@ -301,6 +325,22 @@ mod tests {
         space.put(&format!("a{}", "/".repeat(1 << 20)), "");
         let changes = next(&mut follow).await.unwrap();
         assert!(changes.len() == 1 && changes[0].starts_with("+a//"));
+    }
+
+    #[tokio::test]
+    async fn a_version_of_several_slices_reaches_a_follower_in_one_batch() {
+        let mut space = Space::default();
+        let waiting = Waiting::new(Arc::clone(&space.publisher));
+        let (mut follow, waiter) = (waiting.follow("p/".into()), wait(&waiting, &["p/0"]));
+        for n in 0..2 * SLICE_CHANGES {
+            space.apply(put(&format!("p/{n}"), ""));
+        }
+        space.delete("p/0");
+        assert_eq!(
+            next(&mut follow).await.unwrap().len(),
+            2 * SLICE_CHANGES + 1
+        );
+        is_woken(&waiter).await;
     }
 
     #[tokio::test]

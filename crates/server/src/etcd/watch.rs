@@ -6,6 +6,7 @@
 mod answer;
 mod service;
 
+use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,7 @@ use super::{Etcd, convert, errors};
 use crate::http::meter::Meter;
 use crate::publish::kv_hub::{KvReader, KvStream};
 
-use answer::{Answer, Parts};
+use answer::Answer;
 pub(super) use service::{Mailbox, WatchService};
 
 /// While memory is short, a stream gets no more watches than this. Writers need that memory.
@@ -55,7 +56,7 @@ impl Etcd {
             etcd: self.clone(),
             reader,
             notices: Vec::new().into_iter(),
-            parts: Parts::default(),
+            parts: VecDeque::new(),
             hearing: AbortOnDropHandle::new(hearing),
         };
         let answers = stream::unfold(Some(telling), |telling| async {
@@ -77,7 +78,7 @@ struct Telling {
     /// What is left of the last notices.
     notices: std::vec::IntoIter<KvNotice>,
     /// What is left of the notice before these.
-    parts: Parts,
+    parts: VecDeque<Answer>,
     /// Reads the client's requests, and ends with the error that broke their stream.
     hearing: AbortOnDropHandle<Status>,
 }
@@ -85,11 +86,11 @@ struct Telling {
 impl Telling {
     async fn next(&mut self) -> Result<Answer, Status> {
         loop {
-            if let Some(part) = self.parts.next() {
+            if let Some(part) = self.parts.pop_front() {
                 return Ok(part);
             }
             if let Some(notice) = self.notices.next() {
-                self.parts = self.etcd.watch_answer(notice);
+                self.etcd.add_answers(notice, &mut self.parts);
                 continue;
             }
             let notices = tokio::select! {
@@ -175,7 +176,7 @@ impl Etcd {
         }
     }
 
-    fn watch_answer(&self, notice: KvNotice) -> Parts {
+    fn add_answers(&self, notice: KvNotice, answers: &mut VecDeque<Answer>) {
         let response = |watch_id, revision| pb::WatchResponse {
             header: Some(self.header(revision)),
             watch_id,
@@ -218,11 +219,11 @@ impl Etcd {
                     .metrics
                     .kv_watch_events
                     .increment(events.len() as u64);
-                return Parts::new(response(id, revision), events, fragment);
+                return Answer::add_all(response(id, revision), events, fragment, answers);
             }
             KvNotice::Progress { id, revision } => response(id, revision),
         };
-        Parts::new(head, Vec::new(), false)
+        Answer::add_all(head, Vec::new(), false, answers);
     }
 }
 

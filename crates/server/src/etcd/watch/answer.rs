@@ -10,6 +10,7 @@ use prost::encoding::{self, WireType};
 use quorate_coord::kv::{KeyValue, KvChange};
 use quorate_replica::KvEvent;
 use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
+use tokio::runtime::Handle;
 use tonic::Status;
 
 use crate::etcd::{MESSAGE_BYTES_MAX, convert};
@@ -19,6 +20,8 @@ const PREFIX_BYTES: usize = 5;
 const PIECE_BYTES: usize = 64 << 10;
 /// A value of this size is not copied.
 const LARGE_PIECE_BYTES: usize = 8 << 10;
+/// So many events come from a catch-up, and visiting them all would delay keep-alives.
+const MANY_EVENTS: usize = 4_096;
 
 // Field numbers in `WatchResponse`, `Event` and `KeyValue`.
 const EVENTS_TAG: u32 = 11;
@@ -31,7 +34,31 @@ const VALUE_TAG: u32 = 5;
 pub(super) struct Answer {
     /// All fields but the events.
     head: pb::WatchResponse,
-    events: VecDeque<Arc<KvEvent>>,
+    events: Events,
+    size_bytes: usize,
+}
+
+/// The events of a message. Many are freed on a blocking thread.
+#[derive(Default)]
+struct Events(VecDeque<Arc<KvEvent>>);
+
+impl Drop for Events {
+    fn drop(&mut self) {
+        if self.0.len() >= MANY_EVENTS
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let events = take(&mut self.0);
+            runtime.spawn_blocking(|| drop(events));
+        }
+    }
+}
+
+/// Runs work on `events` events. If they are many, the thread's other tasks move to another one.
+fn visit<T>(events: usize, work: impl FnOnce() -> T) -> T {
+    match events >= MANY_EVENTS {
+        true => tokio::task::block_in_place(work),
+        false => work(),
+    }
 }
 
 /// Messages with gRPC's framing, in pieces. Each piece is made when the transport asks for it, and
@@ -40,13 +67,13 @@ pub(super) struct Answer {
 pub(super) struct Pieces {
     answers: VecDeque<Answer>,
     /// What is left of the message under way, and of its current event.
-    events: VecDeque<Arc<KvEvent>>,
+    events: Events,
     segments: VecDeque<Bytes>,
 }
 
 impl Pieces {
     pub(super) fn push(&mut self, answer: Answer) -> Result<(), Status> {
-        if u32::try_from(answer.size_bytes()).is_err() {
+        if u32::try_from(answer.size_bytes).is_err() {
             let why = "quorate: one revision has more than 4 GiB of events; watch with `fragment`";
             return Err(Status::resource_exhausted(why));
         }
@@ -72,7 +99,7 @@ impl Iterator for Pieces {
                     self.segments.push_front(segment);
                     break;
                 }
-            } else if let Some(event) = self.events.pop_front() {
+            } else if let Some(event) = self.events.0.pop_front() {
                 // Protobuf merges messages that follow each other, so each event is a response of
                 // its own.
                 match has_large_value(&event) {
@@ -84,7 +111,7 @@ impl Iterator for Pieces {
                     false => piece.extend_from_slice(event.encoded(encode)),
                 }
             } else if let Some(answer) = self.answers.pop_front() {
-                let size = answer.size_bytes();
+                let size = answer.size_bytes;
                 piece.reserve(PREFIX_BYTES + size.min(LARGE_PIECE_BYTES));
                 piece.put_u8(0); // not compressed
                 piece.put_u32(size as u32);
@@ -99,32 +126,67 @@ impl Iterator for Pieces {
 }
 
 impl Answer {
+    fn new(head: pb::WatchResponse, events: VecDeque<Arc<KvEvent>>, events_bytes: usize) -> Self {
+        Self {
+            size_bytes: head.encoded_len() + events_bytes,
+            head,
+            events: Events(events),
+        }
+    }
+
+    /// Adds the messages of one notice to `answers`. If the watch asked for fragments, each stays
+    /// below the size limit, unless a single event is larger.
+    pub(super) fn add_all(
+        head: pb::WatchResponse,
+        events: Vec<Arc<KvEvent>>,
+        may_split: bool,
+        answers: &mut VecDeque<Self>,
+    ) {
+        let fragment = pb::WatchResponse {
+            fragment: true,
+            ..head.clone()
+        };
+        let bytes_max = match may_split {
+            true => MESSAGE_BYTES_MAX - fragment.encoded_len(),
+            false => usize::MAX,
+        };
+        let mut rest = VecDeque::from(events);
+        visit(rest.len(), || {
+            let (mut count, mut bytes) = (0, 0);
+            while let Some(more) = rest.get(count).map(|it| encoded_len(it)) {
+                if count > 0 && bytes + more >= bytes_max {
+                    let events = rest.drain(..take(&mut count)).collect();
+                    answers.push_back(Self::new(fragment.clone(), events, take(&mut bytes)));
+                }
+                (count, bytes) = (count + 1, bytes + more);
+            }
+            answers.push_back(Self::new(head, rest, bytes));
+        });
+    }
+
     /// The whole message, without gRPC's framing.
     pub(super) fn into_bytes(self) -> Bytes {
-        let mut bytes = Vec::with_capacity(self.size_bytes());
+        let mut bytes = Vec::with_capacity(self.size_bytes);
         self.head.encode(&mut bytes).expect("a vector grows");
-        for it in &self.events {
-            encoding::message::encode(EVENTS_TAG, &event(it), &mut bytes);
-        }
+        visit(self.events.0.len(), || {
+            for it in &self.events.0 {
+                encoding::message::encode(EVENTS_TAG, &event(it), &mut bytes);
+            }
+        });
         bytes.into()
     }
 
     /// The memory of its events, if they are too many for a stream's queue and so its own.
     pub(super) fn own_memory(&self) -> usize {
-        match self.events.len() {
-            0..4_096 => 0,
+        match self.events.0.len() {
+            0..MANY_EVENTS => 0,
             count => count * size_of::<KvEvent>(),
         }
     }
 
     /// The memory that the gateway needs to turn it into JSON.
     pub(super) fn json_memory(&self) -> usize {
-        7 * self.size_bytes() + 1024 * self.events.len()
-    }
-
-    fn size_bytes(&self) -> usize {
-        let events = self.events.iter().map(|it| encoded_len(it));
-        self.head.encoded_len() + events.sum::<usize>()
+        7 * self.size_bytes + 1024 * self.events.0.len()
     }
 }
 
@@ -226,45 +288,6 @@ fn event(event: &KvEvent) -> mvccpb::Event {
     }
 }
 
-/// The messages of one notice. If the watch asked for fragments, each stays below the size limit,
-/// unless a single event is larger.
-#[derive(Default)]
-pub(super) struct Parts {
-    rest: Option<Answer>,
-    may_split: bool,
-}
-
-impl Parts {
-    pub(super) fn new(head: pb::WatchResponse, events: Vec<Arc<KvEvent>>, may_split: bool) -> Self {
-        let events = events.into();
-        let rest = Some(Answer { head, events });
-        Self { rest, may_split }
-    }
-}
-
-impl Iterator for Parts {
-    type Item = Answer;
-
-    fn next(&mut self) -> Option<Answer> {
-        let Some(rest) = self.rest.as_mut().filter(|_| self.may_split) else {
-            return self.rest.take();
-        };
-        let mut head = rest.head.clone();
-        head.fragment = true;
-        let mut bytes = head.encoded_len();
-        let fitting = rest.events.iter().take_while(|event| {
-            bytes += encoded_len(event);
-            bytes < MESSAGE_BYTES_MAX
-        });
-        let count = fitting.count().max(1);
-        if count >= rest.events.len() {
-            return self.rest.take();
-        }
-        let events = rest.events.drain(..count).collect();
-        Some(Answer { head, events })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -289,7 +312,7 @@ mod tests {
             ..pb::WatchResponse::default()
         };
         let check = |part: Answer| {
-            let (count, mut pieces) = (part.events.len(), Pieces::default());
+            let (count, mut pieces) = (part.events.0.len(), Pieces::default());
             pieces.push(part).unwrap();
             let pieces = pieces.inspect(|it| assert!(it.len() < 2 * PIECE_BYTES));
             let mut prefix = pieces.collect::<Vec<_>>().concat();
@@ -304,8 +327,9 @@ mod tests {
             assert!(bytes.len() < MESSAGE_BYTES_MAX || count == 1 || !may_split);
             count
         };
-        let parts = Parts::new(head.clone(), events.clone(), may_split);
-        parts.map(check).collect()
+        let mut parts = VecDeque::new();
+        Answer::add_all(head.clone(), events.clone(), may_split, &mut parts);
+        parts.into_iter().map(check).collect()
     }
 
     #[test]
@@ -313,6 +337,14 @@ mod tests {
         assert_eq!(sent(&[], false), [0]);
         assert_eq!(sent(&[1_000; 500], false), [500]);
         assert_eq!(sent(&[0, 10, MIB, 3 * MIB], false), [4]);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn many_events_are_sent_like_few() {
+        let sending = tokio::spawn(async { [false, true].map(|it| sent(&[200; 10_000], it)) });
+        let [whole, split] = sending.await.unwrap();
+        assert_eq!(whole, [10_000]);
+        assert_eq!((split.len(), split.iter().sum::<usize>()), (2, 10_000));
     }
 
     #[test]
