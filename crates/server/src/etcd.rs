@@ -44,7 +44,7 @@ mod quota;
 mod reservation;
 mod restore;
 #[cfg(test)]
-mod space;
+pub(crate) mod space;
 mod token;
 mod waiting;
 mod watch;

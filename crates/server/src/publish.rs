@@ -70,7 +70,8 @@ impl Version {
     }
 }
 
-/// Batches with more events than this are indexed and freed where no other task has to wait.
+/// Batches with more events than this are indexed and freed where no other task has to wait. So is
+/// a version of which the next one has deleted more keys.
 const LARGE_EVENTS: usize = 10_000;
 
 /// The changes from one version to the next that nodes or watchers of groups must hear of.
@@ -217,6 +218,7 @@ impl Publisher {
     pub(crate) fn publish(&self, published: Published) -> Option<Retired> {
         let applied = published.state.applied().0;
         let revision = published.state.revision();
+        let key_count = published.state.kv().key_count();
         let assigned = assigned_at(&published.state);
         let batch = Batch::of(
             published.applied,
@@ -232,7 +234,10 @@ impl Publisher {
                 applied,
                 clocks: published.clocks.or(before),
             }));
-            let is_large = published.reset || batch.as_ref().is_some_and(Batch::is_large);
+            let deleted_keys = before.state.kv().key_count().saturating_sub(key_count);
+            let is_large = published.reset
+                || deleted_keys > LARGE_EVENTS as u64
+                || batch.as_ref().is_some_and(Batch::is_large);
             let batches = match batch {
                 // The changes are not known: all earlier places become `Lagged`.
                 _ if published.reset => ring.reset(),
@@ -425,6 +430,17 @@ pub(crate) mod tests {
         assert_eq!(publisher.version().applied, LogIndex(2));
         assert!(matches!(publisher.at(place), Next::Pending));
         assert!(!assignments.has_changed().unwrap());
+    }
+
+    #[test]
+    fn the_version_before_a_large_deletion_is_left_to_another_thread() {
+        for (keys, is_retired) in [(LARGE_EVENTS, false), (LARGE_EVENTS + 1, true)] {
+            let mut space = crate::etcd::space::Space::default();
+            (1..keys).for_each(|key| space.apply(crate::etcd::space::put(&key.to_string(), "")));
+            space.put("last", "");
+            let retired = space.publisher.publish(applied(1 << 20, Vec::new()));
+            assert_eq!(retired.is_some(), is_retired);
+        }
     }
 
     #[test]

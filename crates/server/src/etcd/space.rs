@@ -10,9 +10,9 @@ use quorate_wire::api;
 
 use crate::publish::{Publisher, Version};
 
-pub(super) struct Space {
+pub(crate) struct Space {
     state: State,
-    pub(super) publisher: Arc<Publisher>,
+    pub(crate) publisher: Arc<Publisher>,
 }
 
 impl Default for Space {
@@ -27,12 +27,12 @@ impl Default for Space {
 
 impl Space {
     /// The newest published version.
-    pub(super) fn version(&self) -> Arc<Version> {
+    pub(crate) fn version(&self) -> Arc<Version> {
         self.publisher.version()
     }
 
     /// Applies a command without publishing the result.
-    pub(super) fn apply(&mut self, command: Command) {
+    pub(crate) fn apply(&mut self, command: Command) {
         let envelope = Envelope {
             principal: crate::tls::anonymous(),
             request: RequestKey::Unkeyed,
@@ -48,7 +48,7 @@ impl Space {
     }
 
     /// Publishes what was applied; with `reset`, as an installed snapshot.
-    pub(super) fn publish(&self, reset: bool) {
+    pub(crate) fn publish(&self, reset: bool) {
         self.publisher.publish(Published {
             state: self.state.clone(),
             applied: Vec::new(),
@@ -57,17 +57,17 @@ impl Space {
         });
     }
 
-    pub(super) fn put(&mut self, key: &str, value: &str) {
+    pub(crate) fn put(&mut self, key: &str, value: &str) {
         self.apply(put(key, value));
         self.publish(false);
     }
 
-    pub(super) fn delete(&mut self, key: &str) {
+    pub(crate) fn delete(&mut self, key: &str) {
         self.apply(delete(key));
         self.publish(false);
     }
 
-    pub(super) fn compact(&mut self, revision: i64) {
+    pub(crate) fn compact(&mut self, revision: i64) {
         self.apply(Command::CompactKv {
             caller: None,
             revision,
@@ -76,7 +76,7 @@ impl Space {
     }
 }
 
-pub(super) fn put(key: &str, value: &str) -> Command {
+pub(crate) fn put(key: &str, value: &str) -> Command {
     let op = KvOp::Put(Put {
         key: key.into(),
         value: value.into(),
@@ -85,7 +85,7 @@ pub(super) fn put(key: &str, value: &str) -> Command {
     Command::Kv { caller: None, op }
 }
 
-pub(super) fn delete(key: &str) -> Command {
+pub(crate) fn delete(key: &str) -> Command {
     let range = KeyRange {
         key: key.into(),
         range_end: Blob::default(),
