@@ -219,7 +219,7 @@ impl Admission {
         });
         Self {
             shares,
-            footprints: Footprints::new(Arc::clone(&memory), metrics.http_buffer_bytes.clone()),
+            footprints: Footprints::new(Arc::clone(&memory), Arc::clone(&metrics)),
             memory,
             reserved_bytes: Arc::default(),
             request_bytes: AtomicUsize::new(0),

@@ -18,7 +18,7 @@ mod upload;
 
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
@@ -58,6 +58,7 @@ use crate::contact::NO_LEADER_TIME;
 use crate::etcd::{Etcd, Gate};
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
+use crate::throttle::Throttle;
 use crate::tls::{Names, Port};
 use crate::traces::Traces;
 use crate::{access, probes, witness};
@@ -66,8 +67,6 @@ use crate::{access, probes, witness};
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Thousands of clients may connect at once.
 const ACCEPTS_TOGETHER: u64 = 16;
-/// Least time between two warnings of one kind.
-const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) struct ClientListener {
     pub(crate) listener: TcpListener,
@@ -260,7 +259,7 @@ async fn accept_forever(
             redials: Arc::clone(&redials),
         };
         let (pacer, closed) = (Arc::clone(pacer), Arc::clone(&closed));
-        let footprint = routes.admission.footprints.open();
+        let footprint = routes.admission.footprints.open(address);
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
             let (evicted, shares) = (slot.evicted.clone(), (place, slot, Arc::clone(&footprint)));
@@ -278,21 +277,6 @@ async fn accept_forever(
             }
             metrics.http_connections.decrement(1.0);
         });
-    }
-}
-
-/// Keeps one kind of warning from flooding the log.
-#[derive(Default)]
-struct Throttle(Mutex<Option<Instant>>);
-
-impl Throttle {
-    fn allows(&self) -> bool {
-        let mut last = self.0.lock().expect("no holder of this lock panics");
-        let is_due = last.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL);
-        if is_due {
-            *last = Some(Instant::now());
-        }
-        is_due
     }
 }
 
@@ -364,7 +348,8 @@ where
         connection.await
     };
     let served = PolledLast::new(evicted.run_until_cancelled(serving)).await;
-    served.unwrap_or_else(|| Err(limits::HoldsTooMuch.into()))
+    // An eviction is logged and counted where it is decided.
+    served.unwrap_or(Ok(()))
 }
 
 /// All routes of the client port.

@@ -31,6 +31,7 @@ mod server;
 mod slow_leader;
 mod stop;
 mod threads;
+mod throttle;
 mod tls;
 mod traces;
 mod upkeep;

@@ -3,18 +3,19 @@
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
 
 use futures_util::future::Either;
-use metrics::Gauge;
 use quorate_heap::Account;
 use tokio_util::sync::CancellationToken;
 
 use super::eviction::{Usage, victims};
 use super::memory::Memory;
 use super::{Budget, Counted, lock};
-use crate::metrics::resident_bytes;
+use crate::metrics::{Metrics, resident_bytes};
+use crate::throttle::Throttle;
 
 /// Memory is checked whenever buffers have grown by this much, since a flood delays timers.
 const CHECK_BYTES: usize = 4 << 20;
@@ -29,24 +30,27 @@ pub(crate) struct Footprints {
     open: Mutex<BTreeMap<u64, Weak<Footprint>>>,
     serial: AtomicU64,
     unchecked_bytes: AtomicUsize,
-    total_bytes: Gauge,
+    metrics: Arc<Metrics>,
+    warnings: Throttle,
 }
 
 impl Footprints {
-    pub(super) fn new(memory: Arc<Memory>, total_bytes: Gauge) -> Arc<Self> {
+    pub(super) fn new(memory: Arc<Memory>, metrics: Arc<Metrics>) -> Arc<Self> {
         Arc::new(Self {
             memory,
             open: Mutex::default(),
             serial: AtomicU64::new(0),
             unchecked_bytes: AtomicUsize::new(0),
-            total_bytes,
+            metrics,
+            warnings: Throttle::default(),
         })
     }
 
-    pub(crate) fn open(self: &Arc<Self>) -> Arc<Footprint> {
+    pub(crate) fn open(self: &Arc<Self>, address: SocketAddr) -> Arc<Footprint> {
         let footprint = Arc::new(Footprint {
             all: Arc::clone(self),
             serial: self.serial.fetch_add(1, Relaxed),
+            address,
             account: Account::default(),
             calls: Arc::default(),
             unsent_bytes: Arc::default(),
@@ -66,7 +70,7 @@ impl Footprints {
 
     pub(super) fn update_metric(&self) {
         let bytes: usize = self.list().iter().map(|it| it.account.bytes()).sum();
-        self.total_bytes.set(bytes as f64);
+        self.metrics.http_buffer_bytes.set(bytes as f64);
     }
 
     /// Reads the process's memory use, and closes the connections that hold too much of it.
@@ -80,6 +84,14 @@ impl Footprints {
         let usages = Vec::from_iter(open.iter().map(|it| it.usage()));
         for index in victims(&usages, budget) {
             open[index].evicted.cancel();
+            self.metrics.http_limit_closures.increment(1);
+            if self.warnings.allows() {
+                tracing::warn!(
+                    address = %open[index].address,
+                    error = "connections hold too much memory, and its buffers are among the largest",
+                    "closed a client's connection, which exceeded a limit"
+                );
+            }
         }
     }
 
@@ -95,6 +107,7 @@ impl Footprints {
 pub(crate) struct Footprint {
     all: Arc<Footprints>,
     serial: u64,
+    address: SocketAddr,
     account: Account,
     calls: Arc<AtomicUsize>,
     unsent_bytes: Arc<AtomicUsize>,

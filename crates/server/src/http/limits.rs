@@ -26,10 +26,6 @@ const CONNECTION_WINDOW_BYTES: u32 = 64 * 1024 * 1024;
 /// What a client can send of a request before it learns of a refusal.
 const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
 
-#[derive(Debug, thiserror::Error)]
-#[error("connections hold too much memory, and its buffers are among the largest")]
-pub(super) struct HoldsTooMuch;
-
 pub(crate) fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     let listener = TcpListener::bind(address)?;
     rustix::net::listen(&listener, BACKLOG)?;
@@ -63,5 +59,5 @@ pub(super) fn is_exceeded(error: &(dyn Error + 'static)) -> bool {
     let found = causes.find_map(|it| it.downcast_ref::<h2::Error>());
     let is_limit =
         |it: &h2::Error| it.is_library() && it.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM);
-    error.is::<HoldsTooMuch>() || found.is_some_and(is_limit)
+    found.is_some_and(is_limit)
 }

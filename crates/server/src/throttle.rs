@@ -1,0 +1,21 @@
+//! Keeps one kind of warning from flooding the log.
+
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// Least time between two warnings of one kind.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(crate) struct Throttle(Mutex<Option<Instant>>);
+
+impl Throttle {
+    pub(crate) fn allows(&self) -> bool {
+        let mut last = self.0.lock().expect("no holder of this lock panics");
+        let is_due = last.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL);
+        if is_due {
+            *last = Some(Instant::now());
+        }
+        is_due
+    }
+}
