@@ -304,7 +304,7 @@ impl World {
                     assert!(next <= total, "a snapshot chunk reaches beyond its file");
                     self.incoming = Some((meta, next, next == total));
                 }
-                Output::Free(_) => {}
+                Output::Free(_) | Output::FreeOutcome(_) => {}
                 Output::DigestState { index, state } => {
                     assert_eq!(index, state.applied().0, "the index is not the state's");
                     let before = self.digesting.replace((index, StateDigest::of(&state)));

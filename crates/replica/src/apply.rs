@@ -172,6 +172,7 @@ impl Replica {
             // If the outcome is too large to send, the other server takes it from its own apply.
             let response = match origin {
                 Origin::Peer { .. } if own_reply::is_large(&outcome) => {
+                    out.push(Output::FreeOutcome(outcome));
                     Response::AppliedAt { index }
                 }
                 _ => Response::Applied { outcome, index },

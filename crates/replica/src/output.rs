@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_consensus::{Configuration, Entry, FatalError, Role, SnapshotMeta, Write, WriteSeq};
-use quorate_coord::{Envelope, Event, State};
+use quorate_coord::{Envelope, Event, Outcome, State};
 use quorate_types::{ClusterTime, LogIndex, ReplicaId, Revision, Term, TraceId, WallTime};
 
 use crate::call::{CallId, Response};
@@ -62,6 +62,9 @@ pub enum Output {
     /// Drop these entries, which a snapshot has replaced, off the step thread: freeing 100,000 of
     /// them takes tens of milliseconds.
     Free(Vec<Entry<Envelope>>),
+    /// Drop this large outcome, which no caller here needs, off the step thread. It may hold a
+    /// million keys.
+    FreeOutcome(Outcome),
     /// Read a piece of the newest snapshot file and send it in a
     /// [`Message::snapshot_chunk`](quorate_consensus::Message::snapshot_chunk).
     SendSnapshotChunk {

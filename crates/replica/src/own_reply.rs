@@ -59,7 +59,10 @@ impl OwnReplies {
         if let Some((call, _)) = self.awaited.remove(&index) {
             let response = Response::Applied { outcome, index };
             out.push(Output::Answer { call, response });
-        } else if may_be_asked && is_large(&outcome) {
+        } else if is_large(&outcome) {
+            if !may_be_asked {
+                return out.push(Output::FreeOutcome(outcome));
+            }
             let bytes = match &outcome {
                 // Short keys take more memory than their encoding.
                 Ok(Reply::Kv { reply, .. }) => reply.memory_bytes(),
@@ -68,7 +71,8 @@ impl OwnReplies {
             self.kept.insert(index, (outcome, bytes));
             self.bytes += bytes;
             while self.bytes > KEPT_BYTES_MAX && self.kept.len() > 1 {
-                let (_, (_, bytes)) = self.kept.pop_first().expect("there are several");
+                let (_, (oldest, bytes)) = self.kept.pop_first().expect("there are several");
+                out.push(Output::FreeOutcome(oldest));
                 self.bytes -= bytes;
             }
         }
@@ -99,8 +103,9 @@ impl OwnReplies {
     }
 
     /// Drops all kept outcomes, because no more answers are on their way.
-    pub(crate) fn forget_kept(&mut self) {
-        self.kept.clear();
+    pub(crate) fn forget_kept(&mut self, out: &mut Vec<Output>) {
+        let kept = std::mem::take(&mut self.kept).into_values();
+        out.extend(kept.map(|(outcome, _)| Output::FreeOutcome(outcome)));
         self.bytes = 0;
     }
 
@@ -198,6 +203,7 @@ mod tests {
         let mut out = Vec::new();
         replies.applied(LogIndex(5), outcome(10), true, &mut out);
         replies.applied(LogIndex(6), outcome(CARRIED_BYTES_MAX), false, &mut out);
+        assert!(matches!(out.drain(..).as_slice(), [Output::FreeOutcome(_)]));
         for index in [5, 6] {
             assert!(is_answered(
                 &answered(&mut replies, index, 6),
@@ -234,7 +240,8 @@ mod tests {
             &answered(&mut replies, 5, 5),
             &Response::Unknown
         ));
-        replies.forget_kept();
+        replies.forget_kept(&mut out);
+        assert_eq!(out.len(), 4, "all but the answered one are freed elsewhere");
         replies.check_invariants(LogIndex(5));
     }
 }

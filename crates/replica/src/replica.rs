@@ -620,7 +620,7 @@ impl Replica {
         self.pending.reading.retain(|_, calls| !calls.is_empty());
         self.pending.own_replies.time_out(now, out);
         if self.pending.forwarded.is_empty() {
-            self.pending.own_replies.forget_kept();
+            self.pending.own_replies.forget_kept(out);
         }
     }
 

@@ -139,7 +139,7 @@ impl Cluster {
                     Output::SaveSnapshot { meta, .. } => {
                         inputs.push_back(Input::SnapshotSaved { meta });
                     }
-                    Output::Free(_) => {}
+                    Output::Free(_) | Output::FreeOutcome(_) => {}
                     Output::DigestState { index, state } => {
                         self.digested += 1;
                         let mut digest = StateDigest::of(&state);

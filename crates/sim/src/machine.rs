@@ -463,7 +463,7 @@ impl World {
                     },
                 );
             }
-            Output::Free(_) => {}
+            Output::Free(_) | Output::FreeOutcome(_) => {}
             Output::DigestState { index, state } => {
                 self.later(server, Job::Digest { index, state });
             }

@@ -84,10 +84,16 @@ impl Calls {
         let may_be_slow = seat.as_ref().is_some_and(|it| it.class() != Class::Writes);
         let later = may_be_slow.then(|| (self.clone(), Handle::current()));
         let responder = move |response, mut seat: Option<Seat>| {
-            if let (Response::Unknown, Some((calls, runtime))) = (&response, later) {
+            let Some((calls, runtime)) = later else {
+                return drop(sender.send((response, seat)));
+            };
+            if matches!(response, Response::Unknown) {
                 runtime.spawn(calls.hold_until_applied(seat.take()));
             }
-            drop(sender.send((response, seat)));
+            // This runs on the step thread, and an abandoned answer may hold a million keys.
+            if let Err(abandoned) = sender.send((response, seat)) {
+                runtime.spawn_blocking(|| drop(abandoned));
+            }
         };
         self.submit(request, Box::new(|response| responder(response, seat)));
         let response = receiver

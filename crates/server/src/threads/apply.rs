@@ -1,4 +1,4 @@
-//! The thread that applies large entries and frees large versions of the state, so that the step
+//! The thread that applies large entries and frees large versions and outcomes, so that the step
 //! thread is not held up.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,6 +7,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use quorate_coord::Outcome;
 use quorate_replica::{Input, LargeEntry};
 
 use crate::entry_label::EntryLabel;
@@ -20,6 +21,7 @@ pub(crate) enum Work {
     Apply(Box<LargeEntry>),
     /// Drop this: freeing a version can take as long as the changes that replaced it.
     Free(Retired),
+    FreeOutcome(Outcome),
 }
 
 pub(crate) type WorkSender = Sender<Work>;
@@ -70,6 +72,7 @@ fn run(work: &Receiver<Work>, inbox: &Inbox, metrics: &Metrics, stop: &Stop) {
                     retired.clear();
                 }
             }
+            Ok(Work::FreeOutcome(outcome)) => drop(outcome),
             Err(RecvTimeoutError::Timeout) => retired.clear(),
             Err(RecvTimeoutError::Disconnected) => return,
         }

@@ -391,6 +391,9 @@ impl Hands {
                 });
             }
             Output::Free(entries) => return self.snapshot_job(Job::Free(entries)),
+            Output::FreeOutcome(outcome) => {
+                return go_on(&self.reach.apply.send(Work::FreeOutcome(outcome)));
+            }
             Output::DigestState { index, state } => {
                 return self.snapshot_job(Job::Digest { index, state });
             }
