@@ -9,29 +9,28 @@ use super::index::Index;
 use super::piece::SharedEvents;
 use super::{Filter, KvEvent, KvLog, KvWatchLimits, WatchKey};
 
-/// The matches of one slice, as a multiple of its changes. Once the whole revision has had that
-/// many, wide watches are left to the catch-up, whose memory and time are admitted.
+/// The matches of one slice, as a multiple of its changes.
 const MATCHES_PER_CHANGE: usize = 16;
-/// A watch is wide if its matches exceed a slice's changes divided by this.
-const WIDE_DIVISOR: usize = 32;
 
 /// What was read of the revision so far.
 #[derive(Debug, Default)]
 pub(super) struct LongRevision {
     changes: usize,
-    matches: usize,
+    /// The sum over `found`.
+    bytes: usize,
     found: BTreeMap<WatchKey, Found>,
 }
 
 #[derive(Debug, Default)]
 struct Found {
-    /// Includes the changes that the watch filters out, which take time too.
-    matches: usize,
+    /// Also counts the changes that the watch filters out, which take time too.
+    bytes: usize,
     events: Vec<Arc<KvEvent>>,
 }
 
 pub(super) struct Slice {
-    /// The watches that must fall behind before the next slice. Their events were dropped.
+    /// The watches whose events would not fit into the queues. They must fall behind before the
+    /// next slice. No others do, because each catch-up scans the whole revision again.
     pub(super) wide: BTreeSet<WatchKey>,
     pub(super) is_last: bool,
 }
@@ -47,39 +46,43 @@ impl LongRevision {
         index: &Index,
         filter_of: impl Fn(WatchKey) -> &'a Filter,
     ) -> Slice {
-        let matches_max = MATCHES_PER_CHANGE * limits.piece_changes_max;
         let changes_end = self.changes + limits.piece_changes_max;
-        let matches_end = self.matches + matches_max;
         let mut changes = log.changes_of(revision, self.changes).peekable();
-        let mut wide = BTreeSet::new();
+        let (mut wide, mut matches) = (BTreeSet::new(), 0);
         while self.changes < changes_end
-            && self.matches < matches_end
+            && matches < MATCHES_PER_CHANGE * limits.piece_changes_max
             && let Some(change) = changes.next()
         {
             self.changes += 1;
             let mut shared = SharedEvents::new(change);
             index.find(change.key(), &mut |watch| {
-                self.matches += 1;
+                matches += 1;
                 let filter = filter_of(watch);
-                if filter.next_revision > revision {
-                    return;
-                }
-                let found = self.found.entry(watch).or_default();
-                found.matches += 1;
-                if self.matches > matches_max
-                    && found.matches > limits.piece_changes_max / WIDE_DIVISOR
+                if filter.next_revision <= revision
+                    && !wide.contains(&watch)
+                    && !self.add(watch, shared.get(filter, log), limits)
                 {
                     wide.insert(watch);
-                } else {
-                    found.events.extend(shared.get(filter, log));
                 }
             });
         }
-        for watch in &wide {
-            self.found.remove(watch);
-        }
         let is_last = changes.peek().is_none();
         Slice { wide, is_last }
+    }
+
+    /// Notes a match. If it does not fit, drops the watch's events and returns false.
+    fn add(&mut self, watch: WatchKey, event: Option<Arc<KvEvent>>, limits: KvWatchLimits) -> bool {
+        let bytes = (event.as_ref()).map_or(size_of::<KvEvent>(), |it| it.size_bytes());
+        let found = self.found.entry(watch).or_default();
+        found.bytes += bytes;
+        self.bytes += bytes;
+        found.events.extend(event);
+        let fits = found.bytes <= limits.stream_bytes_max && self.bytes <= limits.total_bytes_max;
+        if !fits {
+            self.bytes -= found.bytes;
+            self.found.remove(&watch);
+        }
+        fits
     }
 
     /// The events of each watch that has any, also of those that have ended meanwhile.

@@ -872,6 +872,28 @@ fn a_long_revision_is_dispatched_in_slices_and_reaches_each_watch_whole() {
     assert_eq!(told[2..], ["0:-k0@3", "1:-k9998,-k9999@3", "3:-k1@3"]);
 }
 
+#[test]
+fn watches_on_parts_of_a_long_revision_stay_synced_beside_one_on_all_of_it() {
+    let mut log = Log::new();
+    let (mut hub, wide) = hub(&log);
+    hub.create(wide, &spec("0", "a"), log.revision);
+    for part in (0..100).chain(0..100) {
+        let stream = hub.open(2);
+        let (key, end) = (format!("{part}/"), format!("{part}0"));
+        hub.create(stream, &spec(&key, &end), log.revision);
+    }
+    log.revision += 1;
+    log.changes.extend((0..50_000).map(|it| KvChange::Delete {
+        key: format!("{}/{it}", it / 500).as_str().into(),
+        mod_revision: 2,
+    }));
+    dispatch(&mut hub, &log);
+    assert_eq!(
+        (hub.stats().behind, hub.stats().queued_events),
+        (1, 100_000)
+    );
+}
+
 /// Lets 300 watches of a key catch up with 5,000 revisions, of which every `step`th changes that
 /// key. Returns how many finish first, and after how many events.
 fn served_until_one_is_synced(step: usize) -> (usize, usize) {
