@@ -64,7 +64,8 @@ struct RestoreArgs {
     #[arg(long, value_name = "NUMBER")]
     epoch: Option<u64>,
     /// Longest TTL with which anybody may have led or held a lock since the snapshot. Nobody does
-    /// until it has passed. Default: 60s, or the snapshot's longest lease of up to 10m.
+    /// until it has passed, and leases up to this TTL cannot be renewed. Default: 60s, or the
+    /// snapshot's longest lease of up to 10m.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     ttl_longest: Option<Duration>,
     #[command(flatten)]
@@ -334,6 +335,7 @@ impl RestoreArgs {
         }
         let ttl_longest = self.ttl_longest.unwrap_or_else(|| saved.ttl_longest());
         let lease_longest = saved.lease_ttls().max();
+        let revoked = saved.lease_ttls().filter(|it| *it <= ttl_longest).count();
         let audit_items = saved.audit_items();
         let restored = saved
             .restore(&config, self.epoch.map(ClusterEpoch), ttl_longest)
@@ -344,9 +346,14 @@ impl RestoreArgs {
                 );
                 failure.with_hint("give --data-dir a directory that is empty or not there, and --epoch a number above the snapshot's")
             })?;
-        if let Some(ttl) = lease_longest.filter(|it| *it > restored.waits) {
+        if revoked > 0 {
             output::note(format!(
-                "warning: the snapshot has a lease of {ttl:?}, which is longer than the wait. If such leases hold locks, restore again with --ttl-longest {}s",
+                "warning: leases of up to {ttl_longest:?} may hold locks that the snapshot lacks, so they cannot be renewed, and their keys are deleted after one TTL. The snapshot has {revoked} of them. If no lock was taken since, restore again with --ttl-longest 0s to keep them"
+            ));
+        }
+        if let Some(ttl) = lease_longest.filter(|it| *it > ttl_longest) {
+            output::note(format!(
+                "warning: the snapshot has a lease of {ttl:?}, which is longer than --ttl-longest and can be renewed. If such leases hold locks, restore again with --ttl-longest {}s",
                 ttl.as_millis().div_ceil(1_000)
             ));
         }

@@ -4,6 +4,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use quorate_client::kv::pb::PutRequest;
+use quorate_client::{Client, ClientOptions};
+
 use crate::harness::{Cluster, eventually, quorate, run};
 
 /// The options of server `n`, without the program and `server`.
@@ -113,6 +116,47 @@ fn a_restored_cluster_grants_no_lock_while_an_old_holder_may_believe_in_its_own(
     // The wait is longer than the timeout of one call.
     new.run(&["lock", "l", "--", "true"]).ok();
     assert!(started.elapsed() >= Duration::from_secs(12));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lease_that_may_hold_a_lock_cannot_be_renewed_after_a_restore() {
+    let kv_of = |cluster: &Cluster| {
+        let client = Client::lazy(cluster.endpoints(), ClientOptions::default());
+        client.unwrap().kv()
+    };
+    let mut old = Cluster::start();
+    let kv = kv_of(&old);
+    for (lease, ttl_seconds) in [(1, 10), (2, 600)] {
+        kv.grant_lease(lease, ttl_seconds).await.unwrap();
+        let put = PutRequest {
+            key: format!("of/{lease}").into(),
+            lease,
+            ..PutRequest::default()
+        };
+        kv.put_with(put).await.unwrap();
+    }
+    let file = old.directory().join("saved");
+    let file = file.to_str().unwrap();
+    old.run(&["snapshot", "save", file]).ok();
+    (0..3).for_each(|n| old.kill_server(n));
+    let mut new = old.moved();
+    for n in 0..3 {
+        let mut command = quorate();
+        command.args(["snapshot", "restore", file, "--ttl-longest", "10s"]);
+        let said = run(command.args(server_options(&new, n)));
+        assert!(said.err.contains("The snapshot has 1 of them"), "{said:?}");
+    }
+    let started = Instant::now();
+    (0..3).for_each(|n| new.start_server(n));
+    new.wait_ready();
+    let kv = kv_of(&new);
+    assert_eq!(kv.keep_lease(1).await.unwrap(), None);
+    assert_eq!(kv.keep_lease(2).await.unwrap(), Some(600));
+    eventually("the revoked lease ends", || {
+        let keys = new.run(&["kv", "get", "of/", "--prefix"]).out;
+        (keys.contains("of/2") && !keys.contains("of/1")).then_some(())
+    });
+    assert!(started.elapsed() >= Duration::from_secs(10));
 }
 
 #[test]

@@ -96,6 +96,19 @@ impl State {
         Ok(())
     }
 
+    /// Revokes the leases with a TTL of at most `ttl_ms_max`: they cannot be renewed, and end after
+    /// that TTL. Only for a [restored](Self::restored) state.
+    ///
+    /// Any of them may have taken a lock after the snapshot. Its owner would never learn that the
+    /// lock's key is lost, since it only checks that its keep-alives are answered.
+    pub fn revoke_leases(&mut self, ttl_ms_max: u64) {
+        let leases = (self.sessions()).filter(|it| it.node.is_none() && it.ttl_ms <= ttl_ms_max);
+        for id in Vec::from_iter(leases.map(|it| it.key.id)) {
+            let lease = self.sessions.by_id.get_mut(&id).expect("it was just found");
+            Arc::make_mut(lease).revoked = true;
+        }
+    }
+
     /// Ends revoked sessions, and those whose owners may believe in tenures.
     pub(crate) fn end_bound_sessions(&mut self) {
         let is_bound = |id: &SessionId| {

@@ -230,6 +230,7 @@ impl Saved {
     ///
     /// Without `epoch`, the snapshot's next one is used. `ttl_longest` is the longest TTL of any
     /// node's session that was opened after the snapshot, or lease that has taken a lock since.
+    /// Leases with such a TTL are revoked.
     ///
     /// # Errors
     /// [`SavedError`]: nothing was made.
@@ -263,6 +264,7 @@ impl Saved {
         while epoch_of(&state) < epoch {
             state = state.restored(&restore);
         }
+        state.revoke_leases(asked_ms);
         let waits = Duration::from_millis(state.granting_from().ms_since(before));
         let restored = Restored {
             cluster: config.cluster_id(),
