@@ -4,15 +4,21 @@
 //!
 //! Errors have the texts of etcd's gateway, because people search for them.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use bytes::Bytes;
+use prost::encoding::{self, DecodeContext};
+use prost::{DecodeError, Message};
 use prost_reflect::{
-    DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value,
+    DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor, Value,
 };
 use serde_json::Value as Json;
 
 use super::base64;
+
+/// A larger message is not decoded as a whole.
+const WHOLE_BYTES_MAX: usize = 16 << 10;
 
 /// What is wrong with the JSON, in the words of etcd's gateway.
 pub(super) type Malformed = String;
@@ -194,20 +200,75 @@ pub(super) fn explain(error: &serde_json::Error, text: &[u8]) -> Malformed {
     }
 }
 
-pub(super) fn write(message: &DynamicMessage, to: &mut String) {
+fn write(message: &DynamicMessage, to: &mut String) {
     to.push('{');
-    let mut first = true;
     // In the order of field numbers, without unset fields.
     for (field, value) in message.fields() {
-        if !first {
-            to.push(',');
-        }
-        first = false;
-        write_string(field.name(), to);
-        to.push(':');
+        write_name(&field, to);
         write_value(value, &field.kind(), to);
     }
     to.push('}');
+}
+
+/// Begins a field of the object that is open.
+fn write_name(field: &FieldDescriptor, to: &mut String) {
+    if !to.ends_with('{') {
+        to.push(',');
+    }
+    write_string(field.name(), to);
+    to.push(':');
+}
+
+/// Like [`write`], but decodes the messages inside a large one one at a time. Decoded, each takes
+/// about a kilobyte, however short it is.
+fn write_encoded(
+    encoded: Bytes,
+    descriptor: &MessageDescriptor,
+    to: &mut String,
+) -> Result<(), DecodeError> {
+    if encoded.len() <= WHOLE_BYTES_MAX {
+        write(&DynamicMessage::decode(descriptor.clone(), encoded)?, to);
+        return Ok(());
+    }
+    let (scalars, mut nested) = split_nested(encoded, descriptor)?;
+    to.push('{');
+    for field in descriptor.fields() {
+        if let (Some(items), Kind::Message(inner)) = (nested.remove(&field.number()), field.kind())
+        {
+            write_name(&field, to);
+            to.extend(field.is_list().then_some('['));
+            for (n, item) in items.into_iter().enumerate() {
+                to.extend((n > 0).then_some(','));
+                write_encoded(item, &inner, to)?;
+            }
+            to.extend(field.is_list().then_some(']'));
+        } else if scalars.has_field(&field) {
+            write_name(&field, to);
+            write_value(&scalars.get_field(&field), &field.kind(), to);
+        }
+    }
+    to.push('}');
+    Ok(())
+}
+
+/// Decodes a message but for the messages in it, which are returned by their field's number.
+fn split_nested(
+    mut encoded: Bytes,
+    descriptor: &MessageDescriptor,
+) -> Result<(DynamicMessage, BTreeMap<u32, Vec<Bytes>>), DecodeError> {
+    let mut scalars = DynamicMessage::new(descriptor.clone());
+    let mut nested = BTreeMap::<u32, Vec<Bytes>>::new();
+    while !encoded.is_empty() {
+        let (number, wire_type) = encoding::decode_key(&mut encoded)?;
+        let (field, context) = (descriptor.get_field(number), DecodeContext::default());
+        if field.is_some_and(|it| matches!(it.kind(), Kind::Message(_))) {
+            let items = nested.entry(number).or_default();
+            encoding::bytes::merge_repeated(wire_type, items, &mut encoded, context)?;
+        } else {
+            scalars.merge_field(number, wire_type, &mut encoded, context)?;
+        }
+    }
+    Ok((scalars, nested))
 }
 
 fn write_value(value: &Value, kind: &Kind, to: &mut String) {
@@ -269,18 +330,15 @@ pub(super) fn write_string(text: &str, to: &mut String) {
 pub(super) fn transcode(
     encoded: Bytes,
     descriptor: &MessageDescriptor,
-) -> Result<String, prost::DecodeError> {
-    let message = DynamicMessage::decode(descriptor.clone(), encoded)?;
-    debug_assert_eq!(message.descriptor(), *descriptor);
+) -> Result<String, DecodeError> {
     let mut text = String::new();
-    write(&message, &mut text);
+    write_encoded(encoded, descriptor, &mut text)?;
     Ok(text)
 }
 
 #[cfg(test)]
 mod tests {
-    use prost::Message;
-    use prost_reflect::DescriptorPool;
+    use prost_reflect::{DescriptorPool, ReflectMessage};
 
     use super::*;
 
@@ -326,6 +384,16 @@ mod tests {
             round("etcdserverpb.TxnRequest", text).unwrap(),
             r#"{"compare":[{"target":"VALUE","key":"Zm9v","value":""}],"success":[{"request_txn":{"failure":[{"request_put":{"key":"YQ==","lease":"-1"}}]}}]}"#
         );
+    }
+
+    #[test]
+    fn a_large_message_is_written_like_a_small_one() {
+        let kvs = vec![r#"{"key":"Zm9v","mod_revision":"7"}"#; 5_000].join(",");
+        let range = format!(r#"{{"header":{{}},"kvs":[{kvs}],"more":true,"count":"5000"}}"#);
+        let text = format!(
+            r#"{{"header":{{"revision":"9"}},"succeeded":true,"responses":[{{"response_put":{{}}}},{{"response_range":{range}}}]}}"#
+        );
+        assert!(round("etcdserverpb.TxnResponse", &text).unwrap() == text);
     }
 
     #[test]

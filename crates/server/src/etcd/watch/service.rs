@@ -1,10 +1,11 @@
-//! The gRPC service of watches. The generated one would encode each event again for each watch, into a buffer that its stream keeps.
+//! The gRPC service of watches. The generated one would encode each event again for each watch,
+//! into a buffer that its stream keeps.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::http;
 use bytes::Bytes;
@@ -24,6 +25,7 @@ use super::Answers;
 use super::answer::{Answer, Pieces};
 use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
+use crate::publish::kv_hub::MEMORY_WAIT_MAX;
 
 /// Most messages that are ready together and share a piece.
 const BATCH_MAX: usize = 64;
@@ -105,12 +107,13 @@ impl Mailbox {
 
 /// Waits for the memory that the gateway needs for a message, which it holds as a whole.
 async fn reserve_json(admission: &Admission, answer: &Answer) -> Result<Option<Counted>, Status> {
-    let bytes = answer.json_memory();
+    let (bytes, began) = (answer.json_memory(), Instant::now());
     loop {
         if let Ok(reserved) = admission.reserve(bytes) {
             return Ok(reserved);
         }
-        if bytes > admission.room().max(BULK_ANSWER_BYTES) {
+        let is_late = bytes > BULK_ANSWER_BYTES && began.elapsed() > MEMORY_WAIT_MAX;
+        if is_late || bytes > admission.room().max(BULK_ANSWER_BYTES) {
             return Err(Status::resource_exhausted(format!(
                 "quorate: these events need {} MiB of memory as JSON, more than this server has \
                  left; watch again with `fragment`",
@@ -137,13 +140,11 @@ impl Sending {
     async fn push(&mut self, batch: Vec<Result<Answer, Status>>) -> Result<(), Status> {
         for answer in batch {
             let mut answer = answer?;
-            if let bytes @ 1.. = answer.own_memory() {
-                self.unsent.push(self.admission.unsent(bytes));
-            }
             if let Some(mailbox) = &self.gateway {
                 let memory = reserve_json(&self.admission, &answer).await?;
                 *mailbox.lock() = Some((std::mem::take(&mut answer).into_bytes(), memory));
-                self.unsent.clear();
+            } else if let bytes @ 1.. = answer.own_memory() {
+                self.unsent.push(self.admission.unsent(bytes));
             }
             self.pieces.push(answer)?;
         }
