@@ -4,9 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_coord::kv::KvChange;
+
 use super::index::{Index, Keys};
 use super::piece::{Piece, Reader};
 use super::{Filter, KvEvent, KvLog, KvStreamId, KvWatchLimits, WatchKey};
+
+/// An event with its counts of references, its place in a list that doubles, and the allocator's
+/// rounding. Keys and values are shared with the key space.
+const EVENT_BYTES: usize = size_of::<KvEvent>() + 64;
 
 /// Watches of a stream that were behind when it called [`take`](super::KvWatches::take).
 #[derive(Debug)]
@@ -35,6 +41,13 @@ pub(super) struct Compacted {
 }
 
 impl Compacted {
+    fn in_log(log: &impl KvLog) -> Self {
+        Self {
+            users: log.compacted(),
+            own: log.own_compacted(),
+        }
+    }
+
     pub(super) fn of(self, keys: &Keys) -> u64 {
         if keys.has_own() { self.own } else { self.users }
     }
@@ -56,26 +69,60 @@ impl KvCatchUp {
         }
     }
 
-    /// Whether the piece may include a revision far beyond the limits.
+    /// A revision far beyond the limits that the piece may include.
     #[must_use]
-    pub fn is_large(&self, log: &impl KvLog) -> bool {
-        let next = self.watches.values().map(|(_, it)| it.next_revision);
-        let Some(from) = next.filter(|it| *it >= log.compacted()).min() else {
-            return false;
+    pub fn large_revision(&self, log: &impl KvLog) -> Option<u64> {
+        let (_, from) = self.oldest(log)?;
+        let changes = log.changes(from).step_by(self.limits.piece_changes_max);
+        let mut samples = changes.skip(1).map(KvChange::mod_revision);
+        let (first, second) = samples.next().zip(samples.next())?;
+        (first == second).then_some(first)
+    }
+
+    /// The watch that is furthest behind without having lost changes, and its next revision.
+    fn oldest(&self, log: &impl KvLog) -> Option<(WatchKey, u64)> {
+        let compacted = Compacted::in_log(log);
+        (self.watches.iter())
+            .filter(|(_, (keys, filter))| filter.next_revision >= compacted.of(keys))
+            .map(|(key, (_, filter))| (*key, filter.next_revision))
+            .min_by_key(|(_, next_revision)| *next_revision)
+    }
+
+    /// The memory for the events of a [large revision](Self::large_revision). If all its changes
+    /// would take more than `room_bytes`, only the oldest watch stays in this catch-up, and only
+    /// its events count.
+    pub fn fit(&mut self, log: &impl KvLog, revision: u64, room_bytes: usize) -> usize {
+        let changes = || (log.changes(revision)).take_while(|it| it.mod_revision() == revision);
+        let all_bytes = changes().count() * EVENT_BYTES;
+        let Some((oldest, _)) = self.oldest(log).filter(|_| all_bytes > room_bytes) else {
+            return all_bytes;
         };
-        let mut samples = log
-            .changes(from)
-            .step_by(self.limits.piece_changes_max)
-            .skip(1);
-        let pair = samples.next().zip(samples.next());
-        pair.is_some_and(|(first, second)| first.mod_revision() == second.mod_revision())
+        self.watches.retain(|key, _| *key == oldest);
+        let (keys, filter) = &self.watches[&oldest];
+        let wanted = changes().filter(|it| filter.wants(it) && keys.contains(it.key()));
+        wanted.count() * EVENT_BYTES
+    }
+
+    /// Ends the oldest watch as if `revision` were compacted, because its events do not fit into
+    /// memory. That is the error on which clients read their keys again.
+    #[must_use]
+    pub fn give_up(self, log: &impl KvLog, revision: u64) -> KvCaught {
+        let oldest = self.oldest(log).map(|(key, _)| (key, Vec::new()));
+        KvCaught {
+            stream: self.stream,
+            through: revision,
+            compacted: Compacted {
+                users: revision + 1,
+                own: revision + 1,
+            },
+            found: BTreeMap::from_iter(oldest),
+        }
     }
 
     /// Reads one piece of the newest version.
     #[must_use]
     pub fn scan(mut self, log: &impl KvLog) -> KvCaught {
-        let (users, own) = (log.compacted(), log.own_compacted());
-        let compacted = Compacted { users, own };
+        let compacted = Compacted::in_log(log);
         let mut index = Index::default();
         let mut from = u64::MAX;
         for (key, (keys, filter)) in &self.watches {

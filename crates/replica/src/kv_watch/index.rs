@@ -36,6 +36,13 @@ pub(super) enum Keys {
 }
 
 impl Keys {
+    pub(super) fn contains(&self, key: &Blob) -> bool {
+        match self {
+            Self::One(only) => key == only,
+            Self::From(start, end) => start <= key && end.is_past(key),
+        }
+    }
+
     /// Whether they may include keys of Quorate's own.
     pub(super) fn has_own(&self) -> bool {
         match self {

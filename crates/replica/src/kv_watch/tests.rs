@@ -819,7 +819,7 @@ fn a_large_revision_is_read_for_one_of_its_many_watches_at_a_time() {
     dispatch(&mut hub, &log);
     assert_eq!((hub.stats().behind, hub.stats().queued_events), (20, 1));
     let catch_up = hub.take(stream).catch_up.unwrap();
-    assert!(catch_up.is_large(&log));
+    assert_eq!(catch_up.large_revision(&log), Some(2));
     let mut told = hub.settle(catch_up.scan(&log));
     assert_eq!(told.len(), 1);
     told.extend(drain(&mut hub, stream, &log));
@@ -892,6 +892,33 @@ fn watches_on_parts_of_a_long_revision_stay_synced_beside_one_on_all_of_it() {
         (hub.stats().behind, hub.stats().queued_events),
         (1, 100_000)
     );
+}
+
+#[test]
+fn a_watch_whose_events_do_not_fit_into_memory_ends_alone_and_is_told_so() {
+    let mut log = Log::new();
+    log.revision += 1;
+    log.changes.extend((0..10_000).map(|it| KvChange::Delete {
+        key: format!("k{it}").as_str().into(),
+        mod_revision: 2,
+    }));
+    let (mut hub, stream) = hub(&log);
+    for (key, end) in [("k", "l"), ("k7", "")] {
+        let replay = KvWatchSpec {
+            start_revision: 2,
+            ..spec(key, end)
+        };
+        hub.create(stream, &replay, log.revision);
+    }
+    let mut wide = hub.take(stream).catch_up.unwrap();
+    let all_bytes = wide.fit(&log, 2, usize::MAX);
+    assert_eq!(wide.fit(&log, 2, 1_000), all_bytes);
+    let told = hub.settle(wide.give_up(&log, 2));
+    assert_eq!(short(&told), ["!0 compacted 3"]);
+    let mut narrow = hub.take(stream).catch_up.unwrap();
+    assert_eq!(narrow.fit(&log, 2, 1_000), all_bytes / 10_000);
+    assert_eq!(short(&hub.settle(narrow.scan(&log))), ["1:-k7@2"]);
+    hub.check_invariants();
 }
 
 /// Lets 300 watches of a key catch up with 5,000 revisions, of which every `step`th changes that

@@ -27,6 +27,11 @@ const LONG_PIECE: Duration = Duration::from_millis(10);
 /// time and not a count, because removing one watch on a very long key takes milliseconds.
 const CLOSING_TIME: Duration = Duration::from_micros(200);
 
+/// How long a watch waits for the memory that a large revision's events take. Then it ends.
+pub(crate) const MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
+/// The pause between two attempts, each of which counts the events.
+const MEMORY_PAUSE: Duration = Duration::from_millis(500);
+
 type Watches = KvWatches<Arc<Notify>>;
 
 pub(crate) struct KvHub {
@@ -172,6 +177,7 @@ impl KvHub {
         let reader = KvReader {
             stream: Arc::clone(&stream),
             catch_up: None,
+            lacks_memory_since: None,
             turn: Turn::new(Arc::clone(&self.admission), user, Arc::clone(&stream.wake)),
         };
         (stream, reader)
@@ -224,6 +230,30 @@ impl KvStream {
         self.hub.lock().settle(caught)
     }
 
+    /// Catches up with a large revision. `None` if memory is lacking, unless it may give up.
+    fn catch_up_large(&self, mut catch_up: KvCatchUp, may_give_up: bool) -> Option<Vec<KvNotice>> {
+        let (admission, version) = (&self.hub.admission, self.hub.publisher.version());
+        let store = version.state.kv();
+        let Some(revision) = catch_up.large_revision(store) else {
+            // It was compacted meanwhile.
+            return Some(self.catch_up(catch_up));
+        };
+        // For all watches, or else for the oldest alone.
+        let mut reserve = |room| admission.reserve(catch_up.fit(store, revision, room));
+        let caught = match reserve(admission.room()).or_else(|_| reserve(0)) {
+            Ok(_reserved) => catch_up.scan(store),
+            Err(_) if may_give_up => {
+                tracing::warn!(
+                    revision,
+                    "no memory for the events of one revision: ending a watch as compacted"
+                );
+                catch_up.give_up(store, revision)
+            }
+            Err(_) => return None,
+        };
+        Some(self.hub.lock().settle(caught))
+    }
+
     pub(crate) fn watch_count(&self) -> usize {
         self.hub.lock().watch_count(self.id)
     }
@@ -254,22 +284,33 @@ pub(crate) struct KvReader {
     stream: Arc<KvStream>,
     /// The next scan of old changes, to run once the last notices were sent.
     catch_up: Option<KvCatchUp>,
+    lacks_memory_since: Option<Instant>,
     turn: Turn,
 }
 
 impl KvReader {
     /// Reads a large revision as a range read: admitted, and on a blocking thread.
-    async fn catch_up_aside(&self, catch_up: KvCatchUp) -> Vec<KvNotice> {
+    async fn catch_up_aside(&mut self, catch_up: KvCatchUp) -> Vec<KvNotice> {
         let Some(seat) = self.turn.admit_large().await else {
             return Vec::new();
         };
         let stream = Arc::clone(&self.stream);
+        let may_give_up =
+            (self.lacks_memory_since).is_some_and(|it| it.elapsed() > MEMORY_WAIT_MAX);
         let reading = tokio::task::spawn_blocking(move || {
             let _seat = seat;
-            stream.catch_up(catch_up)
+            stream.catch_up_large(catch_up, may_give_up)
         });
         match reading.await {
-            Ok(notices) => notices,
+            Ok(Some(notices)) => {
+                self.lacks_memory_since = None;
+                notices
+            }
+            Ok(None) => {
+                self.lacks_memory_since.get_or_insert_with(Instant::now);
+                tokio::time::sleep(MEMORY_PAUSE).await;
+                Vec::new()
+            }
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             // The server stops.
             Err(_) => std::future::pending().await,
@@ -278,13 +319,13 @@ impl KvReader {
 
     /// Waits for the next notices, at least one. Call it again only after sending them.
     pub(crate) async fn next(&mut self) -> Vec<KvNotice> {
-        let stream = &self.stream;
+        let stream = Arc::clone(&self.stream);
         loop {
             if let Some(catch_up) = self.catch_up.take() {
-                let is_large = catch_up.is_large(stream.hub.publisher.version().state.kv());
-                let notices = match is_large {
-                    true => self.catch_up_aside(catch_up).await,
-                    false => stream.catch_up(catch_up),
+                let large = catch_up.large_revision(stream.hub.publisher.version().state.kv());
+                let notices = match large {
+                    Some(_) => self.catch_up_aside(catch_up).await,
+                    None => stream.catch_up(catch_up),
                 };
                 // Let other tasks run between two pieces.
                 tokio::task::yield_now().await;
@@ -296,6 +337,7 @@ impl KvReader {
             stream.room.notify_one();
             if taken.catch_up.is_none() {
                 self.turn.give_up();
+                self.lacks_memory_since = None;
             }
             self.catch_up = taken.catch_up.filter(|_| self.turn.may_scan());
             if !taken.notices.is_empty() {
