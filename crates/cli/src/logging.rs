@@ -1,10 +1,10 @@
 //! The log of commands that keep running.
 
 use std::io::IsTerminal;
-use std::sync::mpsc;
+use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
-use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
+use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
@@ -16,6 +16,8 @@ use crate::output::Format;
 const LOG_LINES_MAX: usize = 8_192;
 
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+static NOTES: OnceLock<NonBlocking> = OnceLock::new();
 
 /// Writes the waiting lines when it is dropped.
 pub(crate) struct Log(Option<WorkerGuard>);
@@ -50,9 +52,7 @@ pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<Log> {
         Failure::usage(format!("`log_filter` is `{filter}`: {error}"))
             .with_hint("write a level (error, warn, info, debug) or module=level pairs")
     })?;
-    let (writer, guard) = NonBlockingBuilder::default()
-        .buffered_lines_limit(LOG_LINES_MAX)
-        .finish(std::io::stderr());
+    let (writer, log) = queued_stderr();
     let lines = tracing_subscriber::fmt()
         .log_internal_errors(false)
         .with_env_filter(filter)
@@ -64,5 +64,24 @@ pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<Log> {
             .with_ansi(std::io::stderr().is_terminal())
             .init(),
     }
-    Ok(Log(Some(guard)))
+    Ok(log)
+}
+
+/// Treats [notes](crate::output::note) like the log, until the result is dropped. A holder must
+/// not stand still because nobody reads its output.
+pub(crate) fn queue_notes() -> Log {
+    let (writer, log) = queued_stderr();
+    NOTES.set(writer).expect("notes are queued once");
+    log
+}
+
+pub(crate) fn queued_notes() -> Option<NonBlocking> {
+    NOTES.get().cloned()
+}
+
+fn queued_stderr() -> (NonBlocking, Log) {
+    let (writer, guard) = NonBlockingBuilder::default()
+        .buffered_lines_limit(LOG_LINES_MAX)
+        .finish(std::io::stderr());
+    (writer, Log(Some(guard)))
 }

@@ -149,8 +149,12 @@ pub(crate) fn paragraph(text: impl AsRef<str>) -> anyhow::Result<()> {
 /// Prints to standard error. Further lines, as of a parser's error, are marked as a continuation.
 pub(crate) fn note(text: impl AsRef<str>) {
     let lines: Vec<_> = text.as_ref().lines().map(printable).collect();
+    let text = lines.join("\n  | ") + "\n";
     // Nobody is left to tell if this fails.
-    let _ = writeln!(io::stderr(), "{}", lines.join("\n  | "));
+    let _ = match crate::logging::queued_notes() {
+        Some(mut queue) => queue.write_all(text.as_bytes()),
+        None => io::stderr().write_all(text.as_bytes()),
+    };
 }
 
 /// Escapes the unprintable characters that JSON allows in its strings.

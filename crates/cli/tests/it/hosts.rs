@@ -51,6 +51,17 @@ fn a_server_stops_although_all_its_output_is_stalled() {
 }
 
 #[test]
+fn a_holder_does_not_wait_for_the_reader_of_its_notes() {
+    let (cluster, (_reader, writer)) = (Cluster::start(), full_pipe());
+    for holder in ["contend", "lock"] {
+        // The only note is the error about this TTL.
+        let mut holder = cluster.quorate(&[holder, "g", "--ttl", "1ms", "--", "true"]);
+        let mut holder = Process::spawn(holder.stderr(writer.try_clone().unwrap()));
+        assert_eq!(holder.wait(), 2);
+    }
+}
+
+#[test]
 fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
     let mut cluster = Cluster::prepare();
     let (reader, writer) = full_pipe();
