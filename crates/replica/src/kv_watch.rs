@@ -139,6 +139,8 @@ pub struct KvWatches<W> {
     dispatched: u64,
     /// Set while the revision after `dispatched` is read in slices.
     long: Option<LongRevision>,
+    /// The memory that its events may take.
+    room_bytes: usize,
     streams: BTreeMap<KvStreamId, Stream<W>>,
     watches: BTreeMap<WatchKey, Watch>,
     index: Index,
@@ -172,6 +174,7 @@ impl<W: Clone> KvWatches<W> {
             limits,
             dispatched: revision,
             long: None,
+            room_bytes: usize::MAX,
             streams: BTreeMap::new(),
             watches: BTreeMap::new(),
             index: Index::default(),
@@ -181,6 +184,12 @@ impl<W: Clone> KvWatches<W> {
             queued_bytes: 0,
             ids_given: 0,
         }
+    }
+
+    /// Notes the memory that is left. Watches fall behind rather than let the events of a long
+    /// revision take more.
+    pub fn note_room(&mut self, bytes: usize) {
+        self.room_bytes = bytes;
     }
 
     /// The last revision that dispatch has begun to read. A watch that needs it cannot be synced.
@@ -426,7 +435,11 @@ impl<W: Clone> KvWatches<W> {
     ) -> u64 {
         let revision = self.dispatched + 1;
         let filter_of = |key| &self.watches[&key].filter;
-        let slice = long.read(log, revision, self.limits, &self.index, filter_of);
+        let limits = KvWatchLimits {
+            total_bytes_max: self.limits.total_bytes_max.min(self.room_bytes),
+            ..self.limits
+        };
+        let slice = long.read(log, revision, limits, &self.index, filter_of);
         for key in slice.wide {
             self.fall_behind(key, revision, woken);
         }

@@ -32,6 +32,9 @@ pub(crate) const MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The pause between two attempts, each of which counts the events.
 const MEMORY_PAUSE: Duration = Duration::from_millis(500);
 
+/// Narrow watches stay synced even at full memory, where they could not catch up.
+const ROOM_BYTES_MIN: usize = 8 << 20;
+
 type Watches = KvWatches<Arc<Notify>>;
 
 pub(crate) struct KvHub {
@@ -147,7 +150,11 @@ impl KvHub {
                 // Always take the newest version. Its change log has the earlier changes, so no
                 // older version is kept alive.
                 let (version, began) = (self.publisher.version(), Instant::now());
-                let more = self.lock().dispatch(version.state.kv(), &mut woken);
+                let more = {
+                    let mut watches = self.lock();
+                    watches.note_room(self.admission.room().max(ROOM_BYTES_MIN));
+                    watches.dispatch(version.state.kv(), &mut woken)
+                };
                 drop(version);
                 for waker in woken.drain(..) {
                     waker.notify_one();
