@@ -348,7 +348,7 @@ impl RestoreArgs {
             })?;
         if revoked > 0 {
             output::note(format!(
-                "warning: leases of up to {ttl_longest:?} may hold locks that the snapshot lacks, so they cannot be renewed, and their keys are deleted after one TTL. The snapshot has {revoked} of them. If no lock was taken since, restore again with --ttl-longest 0s to keep them"
+                "warning: leases of up to {ttl_longest:?} may hold locks that the snapshot lacks, so they cannot be renewed, and their keys are deleted after one TTL. The snapshot has {revoked} of them; their owners must take new leases"
             ));
         }
         if let Some(ttl) = lease_longest.filter(|it| *it > ttl_longest) {
