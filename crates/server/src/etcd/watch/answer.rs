@@ -20,6 +20,9 @@ const PREFIX_BYTES: usize = 5;
 const PIECE_BYTES: usize = 64 << 10;
 /// A value of this size is not copied.
 const LARGE_PIECE_BYTES: usize = 8 << 10;
+/// A larger message may hold a whole revision, whose copy nothing would count while another watch
+/// leaves it unread.
+const CACHED_BYTES_MAX: usize = 1 << 20;
 /// So many events come from a catch-up, and visiting them all would delay keep-alives.
 const MANY_EVENTS: usize = 4_096;
 
@@ -69,6 +72,8 @@ pub(super) struct Pieces {
     /// What is left of the message under way, and of its current event.
     events: Events,
     segments: VecDeque<Bytes>,
+    /// Whether the message under way may leave encoded copies in its events.
+    may_cache: bool,
 }
 
 impl Pieces {
@@ -105,7 +110,7 @@ impl Iterator for Pieces {
                 match has_large_value(&event) {
                     true => self.segments = segments(&event),
                     // Only events that other watches get too are worth a cached copy.
-                    false if Arc::strong_count(&event) == 1 => {
+                    false if !self.may_cache || Arc::strong_count(&event) == 1 => {
                         piece.extend_from_slice(&encode(&event));
                     }
                     false => piece.extend_from_slice(event.encoded(encode)),
@@ -116,6 +121,7 @@ impl Iterator for Pieces {
                 piece.put_u8(0); // not compressed
                 piece.put_u32(size as u32);
                 answer.head.encode(&mut piece).expect("a vector grows");
+                self.may_cache = size <= CACHED_BYTES_MAX;
                 self.events = answer.events;
             } else {
                 break;
@@ -345,6 +351,18 @@ mod tests {
         let [whole, split] = sending.await.unwrap();
         assert_eq!(whole, [10_000]);
         assert_eq!((split.len(), split.iter().sum::<usize>()), (2, 10_000));
+    }
+
+    #[test]
+    fn only_a_small_message_leaves_copies_in_the_events_of_other_watches() {
+        for (count, is_cached) in [(10, true), (1_000, false)] {
+            let events = Vec::from_iter(vec![4_000; count].iter().enumerate().map(put));
+            let (mut answers, mut pieces) = (VecDeque::new(), Pieces::default());
+            Answer::add_all(Default::default(), events.clone(), false, &mut answers);
+            pieces.push(answers.pop_front().unwrap()).unwrap();
+            pieces.for_each(drop);
+            assert_eq!(!events[0].encoded(|_| Box::default()).is_empty(), is_cached);
+        }
     }
 
     #[test]
