@@ -146,16 +146,19 @@ impl KvHub {
         let mut woken = Vec::new();
         loop {
             changes.borrow_and_update();
+            let mut version = self.publisher.version();
             loop {
-                // Always take the newest version. Its change log has the earlier changes, so no
-                // older version is kept alive.
-                let (version, began) = (self.publisher.version(), Instant::now());
+                let (newest, began) = (self.publisher.version(), Instant::now());
                 let more = {
                     let mut watches = self.lock();
+                    // The newest version has the earlier changes too, unless a compaction has
+                    // overtaken dispatch. That would cancel all watches, so finish the older one.
+                    if newest.state.kv().own_compacted() <= watches.dispatched() + 1 {
+                        version = newest;
+                    }
                     watches.note_room(self.admission.room().max(ROOM_BYTES_MIN));
                     watches.dispatch(version.state.kv(), &mut woken)
                 };
-                drop(version);
                 for waker in woken.drain(..) {
                     waker.notify_one();
                 }
@@ -167,6 +170,7 @@ impl KvHub {
                 }
                 yield_to_ready().await;
             }
+            drop(version);
             changes.changed().await.expect("self holds the publisher");
         }
     }
