@@ -67,8 +67,8 @@ pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<Log> {
     Ok(log)
 }
 
-/// Treats [notes](crate::output::note) like the log, until the result is dropped. A holder must
-/// not stand still because nobody reads its output.
+/// Writes [notes](crate::output::note) through a queue until the result is dropped, so that
+/// `contend` and `lock` do not block on a standard error that nobody reads.
 pub(crate) fn queue_notes() -> Log {
     let (writer, log) = queued_stderr();
     NOTES.set(writer).expect("notes are queued once");

@@ -23,7 +23,7 @@ const LARGE_PIECE_BYTES: usize = 8 << 10;
 /// A larger message may hold a whole revision, whose copy nothing would count while another watch
 /// leaves it unread.
 const CACHED_BYTES_MAX: usize = 1 << 20;
-/// So many events come from a catch-up, and visiting them all would delay keep-alives.
+/// Visiting or freeing this many events on the network thread would delay keep-alives.
 const MANY_EVENTS: usize = 4_096;
 
 // Field numbers in `WatchResponse`, `Event` and `KeyValue`.
