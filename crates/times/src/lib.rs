@@ -68,6 +68,8 @@ pub fn parse_timestamp(text: &str) -> Result<u64, TimeError> {
     let wrong = || TimeError::Timestamp(text.to_owned());
     let pieces = Pieces::parse(trimmed).map_err(|_| wrong())?;
     let zone = match pieces.to_numeric_offset() {
+        // The parser takes up to 25 hours, RFC 3339 only 23.
+        Some(offset) if offset.seconds().abs() >= 24 * 3_600 => return Err(wrong()),
         Some(offset) => offset.to_time_zone(),
         None if pieces.time_zone_annotation().is_some() => {
             return Err(TimeError::Zone(text.to_owned()));
@@ -130,6 +132,8 @@ mod tests {
             "soon",
             "2026-13-01",
             "2026-12-01T25:00",
+            "2026-12-01T10:00+25:00",
+            "2026-12-01T10:00-24:00",
             "10:00",
             "1969-01-01",
         ] {
