@@ -18,7 +18,7 @@ use crate::admission::Admission;
 use crate::admission::turn::Turn;
 use crate::http::pacer::yield_to_ready;
 use crate::metrics::Metrics;
-use crate::publish::Publisher;
+use crate::publish::{Publisher, Version};
 
 /// After a piece that took this long, dispatching leaves the thread to others for as long.
 const LONG_PIECE: Duration = Duration::from_millis(10);
@@ -154,7 +154,7 @@ impl KvHub {
                     // The newest version has the earlier changes too, unless a compaction has
                     // overtaken dispatch. That would cancel all watches, so finish the older one.
                     if newest.state.kv().own_compacted() <= watches.dispatched() + 1 {
-                        version = newest;
+                        self.release(std::mem::replace(&mut version, newest));
                     }
                     watches.note_room(self.admission.room().max(ROOM_BYTES_MIN));
                     watches.dispatch(version.state.kv(), &mut woken)
@@ -170,8 +170,17 @@ impl KvHub {
                 }
                 yield_to_ready().await;
             }
-            drop(version);
+            self.release(version);
             changes.changed().await.expect("self holds the publisher");
+        }
+    }
+
+    /// Drops a version. After a compaction nobody else may hold its history, and freeing that on
+    /// the network thread would delay keep-alives.
+    fn release(&self, version: Arc<Version>) {
+        let compacted = |it: &Version| it.state.kv().own_compacted();
+        if compacted(&version) < compacted(&self.publisher.version()) {
+            tokio::task::spawn_blocking(|| drop(version));
         }
     }
 
@@ -358,5 +367,64 @@ impl KvReader {
                 stream.wake.notified().await;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use quorate_coord::Command;
+    use quorate_coord::kv::{DeleteRange, KeyRange, KvOp};
+
+    use super::*;
+    use crate::admission::memory::Memory;
+    use crate::etcd::space::{Space, put};
+
+    fn range(key: &str, end: &str) -> KeyRange {
+        KeyRange {
+            key: key.into(),
+            range_end: end.into(),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_compaction_during_a_long_revision_cancels_no_synced_watch() {
+        let mut space = Space::default();
+        for n in 0..20 * KvWatchLimits::default().piece_changes_max {
+            space.apply(put(&format!("bulk/{n}"), ""));
+        }
+        space.publish(false);
+        let metrics = Arc::new(Metrics::new("1"));
+        let admission = Admission::new(Arc::clone(&metrics), Arc::new(Memory::with_limit(None)));
+        let publisher = Arc::clone(&space.publisher);
+        let hub = KvHub::new(Arc::new(admission), publisher, metrics, Duration::MAX);
+        let (stream, mut reader) = hub.open(crate::tls::anonymous());
+        stream.create(&KvWatchSpec {
+            range: range("lock", ""),
+            ..KvWatchSpec::default()
+        });
+        assert!(matches!(
+            reader.next().await[..],
+            [KvNotice::Created { .. }]
+        ));
+
+        let op = KvOp::DeleteRange(DeleteRange {
+            range: range("bulk/", "bulk0"),
+            prev_kv: false,
+        });
+        space.apply(Command::Kv { caller: None, op });
+        space.publish(false);
+        let deletion = hub.newest();
+        let mut dispatching = Box::pin(Arc::clone(&hub).dispatch_forever());
+        assert!((&mut dispatching).now_or_never().is_none());
+        assert!(hub.lock().dispatched() < deletion);
+        space.put("lock", "");
+        space.compact(hub.newest().try_into().unwrap());
+        tokio::spawn(dispatching);
+        let notices = reader.next().await;
+        assert!(
+            matches!(notices[..], [KvNotice::Events { .. }]),
+            "{notices:?}"
+        );
     }
 }
