@@ -132,6 +132,16 @@ fn a_founder_that_lost_its_disk_rejoins_with_the_same_flags() {
     let founder = start(&cluster);
     await_quorum_with_it(&mut cluster);
     drop(founder);
+    std::fs::remove_dir_all(cluster.data_dir(2)).unwrap();
+    cluster.start_server(2);
+    eventually("status names it, and the way out", || {
+        let words: Vec<String> = (cluster.run(&["status"]).out.split_whitespace())
+            .map(str::to_owned)
+            .collect();
+        let said = words.join(" ");
+        (said.contains("refuses server 3") && said.contains("member remove 3")).then_some(())
+    });
+    cluster.kill_server(2);
     let arguments = cluster.server_command(2);
     let mut arguments = arguments.get_args().map(|it| it.to_str().unwrap());
     let peer = arguments

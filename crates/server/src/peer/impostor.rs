@@ -1,5 +1,5 @@
-//! Remembers the last process that was refused although it has a member's identity: a clone, or one
-//! that was restored from another snapshot. `quorate status` names it.
+//! Remembers the last process that was refused although it has a member's identity: a clone, one
+//! with another disk, or one that was restored from another snapshot. `quorate status` names it.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -18,7 +18,8 @@ pub(crate) struct Impostor(ArcSwapOption<(Instant, String)>);
 
 impl Impostor {
     pub(super) fn note(&self, member: ReplicaId, host: IpAddr, why: &RefusedPeer) {
-        if matches!(why, RefusedPeer::Clone { .. } | RefusedPeer::OtherOrigin) {
+        use RefusedPeer::{Clone, DiskChanged, OtherOrigin};
+        if matches!(why, Clone { .. } | DiskChanged { .. } | OtherOrigin) {
             let text = format!("it refuses server {member} at {host}: {why}");
             self.0.store(Some(Arc::new((Instant::now(), text))));
         }

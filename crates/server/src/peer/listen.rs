@@ -287,7 +287,12 @@ impl Shared {
                 })
             }
             Err(refused) => {
-                self.refuse(refused.label(), address, &refused);
+                match refused {
+                    RefusedPeer::DiskChanged { peer, .. } => {
+                        self.refuse_process(peer, address, &refused);
+                    }
+                    _ => self.refuse(refused.label(), address, &refused),
+                }
                 if !matches!(refused, RefusedPeer::Garbage { .. }) {
                     let _ = write_hello(&mut *stream, &Introduction::refusal(&refused)).await; // it may be gone
                 }
@@ -296,7 +301,7 @@ impl Shared {
         }
     }
 
-    /// Refuses a process that has passed the handshake as this member.
+    /// Refuses a process that has this member's identity.
     fn refuse_process(&self, member: ReplicaId, address: SocketAddr, why: &RefusedPeer) {
         self.peers.impostor.note(member, address.ip(), why);
         self.refuse(why.label(), address, why);
