@@ -21,6 +21,18 @@ pub(crate) struct Certificates {
     pub(crate) key: Option<PathBuf>,
 }
 
+impl Certificates {
+    /// Adds the files' names to an error of creating a client, which sees only their content.
+    fn name_in(&self, error: anyhow::Error) -> anyhow::Error {
+        let files = [&self.cacert, &self.cert, &self.key].into_iter().flatten();
+        let names: Vec<String> = files.map(|it| format!("`{}`", it.display())).collect();
+        if names.is_empty() {
+            return error;
+        }
+        error.context(format!("use {}", names.join(", ")))
+    }
+}
+
 /// The global options, and what commands do with them.
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
@@ -88,7 +100,8 @@ impl Context {
             cert: certificates.cert.or(self.global.cert.clone()),
             key: certificates.key.or(self.global.key.clone()),
         };
-        let client = Client::lazy(endpoints, self.options(&certificates)?)?;
+        let client = Client::lazy(endpoints, self.options(&certificates)?)
+            .map_err(|error| certificates.name_in(error.into()))?;
         let identity = certificates.cert.zip(certificates.key);
         Ok(match certificates.cacert {
             Some(ca) => client.with_tls_files(TlsFiles { ca, identity }),

@@ -67,6 +67,12 @@ pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<Log> {
     Ok(log)
 }
 
+/// Logs the SDK's warnings about servers that it cannot reach and certificates that it cannot use.
+pub(crate) fn start_for_client() -> anyhow::Result<Log> {
+    let filter = "quorate_client::unreachable=warn,quorate_client::client=warn";
+    start(filter, Format::Table)
+}
+
 /// Writes [notes](crate::output::note) through a queue until the result is dropped, so that
 /// `contend` and `lock` do not block on a standard error that nobody reads.
 pub(crate) fn queue_notes() -> Log {

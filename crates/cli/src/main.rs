@@ -95,7 +95,23 @@ fn keeps_state(command: &Command) -> bool {
     )
 }
 
+/// Whether the command can hold a session or a watch for long, and has no log of its own. The SDK
+/// retries those without end, so only its warnings show why they fail.
+fn stays_connected(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Contend(_)
+            | Command::Lock(_)
+            | Command::Kv(_)
+            | Command::Group(_)
+            | Command::Node(_)
+            | Command::Import(_)
+    )
+}
+
 fn start(context: Context, command: Command) -> anyhow::Result<u8> {
+    let log = stays_connected(&command).then(logging::start_for_client);
+    let _log = log.transpose()?;
     if keeps_state(&command) {
         rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
     }

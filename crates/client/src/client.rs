@@ -39,6 +39,9 @@ const PROOF_MAX: Duration = Duration::from_secs(1);
 /// After this long without an answer the next server is asked too: the first may be cut off.
 const ASK_NEXT_AFTER: Duration = Duration::from_millis(500);
 
+/// After each server has failed this often in a row, the log says why.
+const WARNING_ROUNDS: usize = 8;
+
 /// How to reach the cluster.
 #[derive(Clone)]
 pub struct ClientOptions {
@@ -263,6 +266,21 @@ impl Client {
         }
         if is_refusal || kind == Unreachable || kind.may_be_applied() {
             self.endpoint(at).renew(self.tls_files.as_deref());
+        }
+    }
+
+    /// Logs why a session or a watch finds no server, once it has failed at each for a while.
+    /// `failures` counts its attempts since one succeeded.
+    pub(crate) fn warn_if_unserved(
+        &self,
+        what: &str,
+        failures: usize,
+        at: usize,
+        error: &dyn std::fmt::Display,
+    ) {
+        if failures == WARNING_ROUNDS * self.server_count() {
+            let server = self.endpoint(at).address.as_str();
+            tracing::warn!(target: "quorate_client::unreachable", server, %error, "no server takes the {what}; still trying");
         }
     }
 

@@ -176,7 +176,7 @@ impl Watcher {
     async fn run(mut self) {
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_secs(1));
         let mut at = self.client.preferred();
-        let mut failures = 0;
+        let (mut failures, mut unserved) = (0, 0);
         loop {
             let before = self.request.min_revision;
             let events = self.events.clone();
@@ -188,6 +188,8 @@ impl Watcher {
             let (address, _) = self.client.server(at);
             tracing::debug!(server = address, kind = error.kind.code(), %error, "watch broke off");
             self.client.note_failure(at, error.kind);
+            unserved = if self.told { 1 } else { unserved + 1 };
+            self.client.warn_if_unserved("watch", unserved, at, &error);
             if self.request.min_revision > before {
                 failures = 0;
                 backoff.reset();

@@ -271,7 +271,11 @@ impl ApiClient {
             if let Some(name) = &tls.server_name {
                 config = config.domain_name(name.clone());
             }
-            endpoint = endpoint.tls_config(config).map_err(|why| bad(&why))?;
+            endpoint = endpoint.tls_config(config).map_err(|error| {
+                // The error itself only says "transport error".
+                let why = std::error::Error::source(&error).unwrap_or(&error);
+                bad(&format!("the certificates cannot be used: {why}"))
+            })?;
         }
         Ok(endpoint)
     }

@@ -94,8 +94,6 @@ impl ContendArgs {
         // Checked before anything is done.
         self.margins.of(self.ttl)?;
         let node = self.node()?;
-        let filter = "quorate_client::unreachable=warn,quorate_client::client=warn";
-        let _log = crate::logging::start(filter, Default::default())?;
         let client = context.client()?;
         if self.create && !all_exist(&client, &groups).await {
             let missing = groups

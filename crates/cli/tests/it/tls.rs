@@ -164,6 +164,59 @@ fn a_running_client_uses_its_renewed_certificate() {
 }
 
 #[test]
+fn locks_and_watches_say_that_they_distrust_the_server() {
+    let directory = tempfile::tempdir().unwrap();
+    let [servers, foreign] = ["servers", "foreign"].map(|it| Authority::new(directory.path(), it));
+    let path = |name: &str| directory.path().join(name);
+    let ports = free_ports(2);
+    let founder = format!("s1=127.0.0.1:{}/127.0.0.1:{}", ports[1], ports[0]);
+    let serve = |authority| {
+        let mut server = server(authority, None, "s1", (ports[0], ports[1]));
+        Process::spawn(server.args(["--initial-cluster", &founder]))
+    };
+    let await_log = |name: &str, words: &str| {
+        let said = || std::fs::read_to_string(path(name)).unwrap();
+        eventually(words, || said().contains(words).then_some(()));
+    };
+    let first = serve(&servers);
+    let commands: [(&[&str], &str); 3] = [
+        (&["lock", "l", "--ttl", "60s"], "holds"),
+        (&["kv", "watch", "k"], "changes from"),
+        (&["group", "watch"], "changes follow"),
+    ];
+    let _clients = commands.map(|(arguments, ready)| {
+        let log = std::fs::File::create(path(arguments[0])).unwrap();
+        let mut command = quorate();
+        command.args(["--endpoints", &format!("https://127.0.0.1:{}", ports[0])]);
+        command.arg("--cacert").arg(path("servers-ca.pem"));
+        command.args(arguments).stdout(log.try_clone().unwrap());
+        let client = Process::spawn(command.stderr(log));
+        await_log(arguments[0], ready);
+        client
+    });
+    drop(first);
+    std::fs::remove_file(path("s1.pem")).unwrap();
+    let _second = serve(&foreign);
+    for (arguments, _) in commands {
+        await_log(arguments[0], "no server takes the");
+    }
+}
+
+#[test]
+fn an_unusable_key_is_named_with_the_reason() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = Authority::new(directory.path(), "all").flags("", "me", None);
+    std::fs::write(directory.path().join("me.key"), "not a key").unwrap();
+    let mut status = quorate();
+    let endpoint = format!("https://127.0.0.1:{}", free_ports(1)[0]);
+    status.args(["--endpoints", &endpoint, "--cacert"]);
+    status.arg(directory.path().join("all-ca.pem")).args(flags);
+    let said = run(status.arg("status"));
+    said.fails(2, "me.key");
+    said.fails(2, "private key");
+}
+
+#[test]
 fn the_console_names_a_certificate_that_expires_soon() {
     let mut cluster = crate::harness::Cluster::prepare();
     let servers = Authority::new(cluster.directory(), "servers");

@@ -153,7 +153,7 @@ impl Endpoint {
             match Connections::new(&self.address, options, sessions.or(calls)) {
                 Ok(new) => *current = new,
                 // The files may be half written: the next failure reads them again.
-                Err(error) => tracing::warn!(%error, "cannot use the changed certificates"),
+                Err(error) => tracing::warn!(%error, ?files, "cannot use the changed certificates"),
             }
         }
     }

@@ -133,6 +133,7 @@ impl Kv {
             events: events_tx,
             created: Some(created_tx),
             pending: Vec::new(),
+            unserved: 0,
         };
         tokio::spawn(watcher.run());
         let created = created.await.unwrap_or_else(|_| {
@@ -160,6 +161,8 @@ struct Watcher {
     created: Option<oneshot::Sender<Result<u64, Error>>>,
     /// Fragments of one answer.
     pending: Vec<Event>,
+    /// Failed attempts since a server took the watch.
+    unserved: usize,
 }
 
 /// Why a connection ended.
@@ -193,6 +196,8 @@ impl Watcher {
             let (address, _) = self.kv.client.server(at);
             tracing::debug!(server = address, why = %attempt, "watch broke off");
             attempt.note_at(&self.kv.client, at);
+            self.unserved += 1;
+            (self.kv.client).warn_if_unserved("watch", self.unserved, at, &attempt);
             if self.next_revision > before {
                 failures = 0;
                 backoff.reset();
@@ -318,6 +323,7 @@ impl Watcher {
             return Err(self.cancelled(&answer));
         }
         if answer.created {
+            self.unserved = 0;
             if self.next_revision == 0 {
                 self.next_revision = revision + 1;
             }

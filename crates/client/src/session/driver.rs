@@ -27,8 +27,6 @@ use crate::error::{Error, ErrorKind};
 const BURST_MAX: usize = 512;
 /// Most untaken events before the owner counts as unhealthy, unless it keeps taking some.
 const BACKLOG_MAX: usize = 100_000;
-/// After each server has failed this often in a row, the log says why.
-const WARNING_ROUNDS: usize = 8;
 /// Attempts to resume at a single endpoint that give up early.
 const HASTY_ATTEMPTS: usize = 5;
 /// While an agent's keep-alives are held back: how often to look whether they may go on.
@@ -424,10 +422,8 @@ impl Driver {
     fn broken(&mut self, error: &ApiError) {
         let (address, _) = self.client.server(self.at);
         tracing::debug!(server = address, kind = error.kind.code(), %error, "session detached");
-        if self.failures + 1 == WARNING_ROUNDS * self.client.server_count()
-            && error.kind != ApiErrorKind::NodeLive
-        {
-            tracing::warn!(target: "quorate_client::unreachable", server = address, %error, "no server takes the session; still trying");
+        if error.kind != ApiErrorKind::NodeLive {
+            (self.client).warn_if_unserved("session", self.failures + 1, self.at, error);
         }
         self.client.note_failure(self.at, error.kind);
         self.pace.broken();
