@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_coord::Outcome;
 use quorate_replica::{Input, LargeEntry};
@@ -49,16 +49,17 @@ const FREE_AFTER: Duration = Duration::from_millis(500);
 const RETIRED_MAX: usize = 2;
 
 fn run(work: &Receiver<Work>, inbox: &Inbox, metrics: &Metrics, stop: &Stop) {
-    let mut retired = Vec::new();
+    let (mut retired, mut free_at) = (Vec::new(), Instant::now());
     loop {
-        let next = if retired.is_empty() {
-            work.recv().map_err(RecvTimeoutError::from)
-        } else {
-            work.recv_timeout(FREE_AFTER)
+        // A deadline, since other work may never pause.
+        let next = match free_at.checked_duration_since(Instant::now()) {
+            _ if retired.is_empty() => work.recv().map_err(RecvTimeoutError::from),
+            Some(left) => work.recv_timeout(left),
+            None => Err(RecvTimeoutError::Timeout),
         };
         match next {
             Ok(Work::Apply(entry)) => {
-                let begun = std::time::Instant::now();
+                let begun = Instant::now();
                 let label = EntryLabel::of(entry.entry());
                 let Ok(applied) = catch_unwind(AssertUnwindSafe(|| Box::new(entry.apply()))) else {
                     return stop.leave(StopReason::ApplyPanicked(label));
@@ -68,6 +69,7 @@ fn run(work: &Receiver<Work>, inbox: &Inbox, metrics: &Metrics, stop: &Stop) {
             }
             Ok(Work::Free(more)) => {
                 retired.push(more);
+                free_at = Instant::now() + FREE_AFTER;
                 if retired.len() > RETIRED_MAX {
                     retired.clear();
                 }
@@ -75,6 +77,38 @@ fn run(work: &Receiver<Work>, inbox: &Inbox, metrics: &Metrics, stop: &Stop) {
             Ok(Work::FreeOutcome(outcome)) => drop(outcome),
             Err(RecvTimeoutError::Timeout) => retired.clear(),
             Err(RecvTimeoutError::Disconnected) => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_coord::{Reply, State};
+    use quorate_replica::Published;
+    use quorate_types::Revision;
+
+    use super::*;
+    use crate::publish::Publisher;
+
+    #[test]
+    fn a_replaced_version_is_freed_although_other_work_never_pauses() {
+        let metrics = Arc::new(Metrics::new("1"));
+        let (work, _) = spawn(Arc::new(Inbox::new()), metrics, Stop::new()).unwrap();
+        let publisher = Publisher::new(State::new(), None);
+        let version = Arc::downgrade(&publisher.version());
+        let retired = publisher.publish(Published {
+            state: State::new(),
+            applied: Vec::new(),
+            reset: true,
+            clocks: None,
+        });
+        work.send(Work::Free(retired.unwrap())).unwrap();
+        let began = Instant::now();
+        while version.strong_count() > 0 {
+            assert!(began.elapsed() < 60 * FREE_AFTER);
+            let revision = Revision::ZERO;
+            (work.send(Work::FreeOutcome(Ok(Reply::Done { revision })))).unwrap();
+            std::thread::sleep(FREE_AFTER / 50);
         }
     }
 }
