@@ -12,6 +12,7 @@ mod intake;
 mod lag;
 pub(crate) mod memory;
 pub(crate) mod report;
+mod slow_streams;
 pub(crate) mod turn;
 
 use std::collections::BTreeMap;
@@ -35,6 +36,7 @@ use self::backlog::BACKLOG;
 use self::footprint::Footprints;
 pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
 use self::memory::{Memory, Pressure};
+use self::slow_streams::SlowStreams;
 use crate::clock;
 use crate::metrics::Metrics;
 
@@ -193,6 +195,7 @@ pub(crate) struct Admission {
     shares: [Arc<Share>; Class::ALL.len()],
     memory: Arc<Memory>,
     pub(crate) footprints: Arc<Footprints>,
+    pub(crate) slow_streams: Arc<SlowStreams>,
     reserved_bytes: Arc<AtomicUsize>,
     request_bytes: AtomicUsize,
     vital_bytes: AtomicUsize,
@@ -220,6 +223,7 @@ impl Admission {
         Self {
             shares,
             footprints: Footprints::new(Arc::clone(&memory), Arc::clone(&metrics)),
+            slow_streams: Arc::default(),
             memory,
             reserved_bytes: Arc::default(),
             request_bytes: AtomicUsize::new(0),

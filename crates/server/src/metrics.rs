@@ -89,6 +89,7 @@ pub(crate) struct Metrics {
     pub(crate) http_buffer_bytes: Gauge,
     pub(crate) http_garbage: Counter,
     pub(crate) http_limit_closures: Counter,
+    pub(crate) http_slow_streams: Counter,
     pub(crate) kv_size_bytes: Gauge,
     pub(crate) kv_quota_bytes: Gauge,
     pub(crate) watch_streams: Gauge,
@@ -422,6 +423,10 @@ impl Metrics {
             http_limit_closures: counter(
                 "quorate_client_connections_over_limit_total",
                 "Client connections closed because they exceeded a limit of the port.",
+            ),
+            http_slow_streams: counter(
+                "quorate_client_slow_streams_total",
+                "Streams that were read too slowly, and reset to free their memory.",
             ),
             kv_size_bytes: gauge(
                 "quorate_kv_size_bytes",

@@ -455,3 +455,49 @@ async fn a_write_whose_answer_outgrows_its_estimate_says_that_it_was_applied() {
     assert!(limited.cluster.run(&["kv", "get", key]).ok().contains(key));
     limited.assert_well().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unread_watch_does_not_keep_compacted_values() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let create = pb::WatchCreateRequest {
+        key: "fill".into(),
+        range_end: "film".into(),
+        prev_kv: true,
+        filters: vec![pb::watch_create_request::FilterType::Noput.into()],
+        ..Default::default()
+    };
+    let watch = framed(&pb::WatchRequest {
+        request_union: Some(pb::watch_request::RequestUnion::CreateRequest(create)),
+    });
+    let watcher = limited.connect().await;
+    let answer = limited.call(&watcher, "etcdserverpb.Watch/Watch", watch);
+    let mut events = answer.await.unwrap().into_body();
+    let _created = events.data().await.unwrap().unwrap();
+    limited.fill_until_short().await;
+    let delete = ["kv", "del", "fill", "--prefix", "--yes"];
+    limited.cluster.run(&delete).ok();
+    let _first_piece = events.data().await.unwrap().unwrap();
+    let kv = limited.client.kv();
+    let revision = kv.put("later", "").await.unwrap();
+    kv.compact(revision, true).await.unwrap();
+    eventually("the watch is reset", || {
+        (limited.metric("quorate_client_slow_streams_total") == 1).then_some(())
+    });
+    // The values took two thirds of the limit, so half of them fit only once they are freed.
+    let deadline = std::time::Instant::now() + Duration::from_secs(60);
+    for key in 0..LIMIT_MIB / 3 {
+        while let Err(error) = kv.put(format!("new{key}"), vec![0; VALUE_BYTES]).await {
+            assert!(std::time::Instant::now() < deadline, "{error}");
+        }
+    }
+    let reset = loop {
+        match events.data().await.unwrap() {
+            Ok(piece) => drop(events.flow_control().release_capacity(piece.len())),
+            Err(error) => break error.reason(),
+        }
+    };
+    // The code on which etcd's clients resume.
+    assert_eq!(reset, Some(h2::Reason::INTERNAL_ERROR));
+}

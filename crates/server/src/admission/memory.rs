@@ -156,10 +156,15 @@ impl Memory {
         Pressure::at_percent(self.percent(self.in_use()))
     }
 
+    /// The same with the reserves, but without the other servers.
+    fn own_write_pressure(&self) -> Pressure {
+        Pressure::at_percent(self.write_percent(0))
+    }
+
     /// The pressure on writes, which every server has to store.
     pub(super) fn write_pressure(&self) -> Pressure {
         self.pressure()
-            .max(Pressure::at_percent(self.write_percent(0)).min(Pressure::Critical))
+            .max(self.own_write_pressure().min(Pressure::Critical))
             .max(match self.peers.highest(Instant::now()) {
                 Fullness::Roomy => Pressure::None,
                 Fullness::Tight => Pressure::Short,
@@ -193,7 +198,7 @@ impl Memory {
     /// `None` while there is no reason to close a connection.
     pub(super) fn connection_budget(&self) -> Option<ConnectionBudget> {
         let (limit, resident) = (self.available(), self.resident.load(Ordering::Relaxed));
-        let (excess_bytes, plain_excess_bytes) = match Pressure::at_percent(self.write_percent(0)) {
+        let (excess_bytes, plain_excess_bytes) = match self.own_write_pressure() {
             Pressure::None if resident < limit / 4 => return None,
             // A buffer that grows is held twice for a moment.
             Pressure::None => (limit / 4, limit / 4),
@@ -207,6 +212,11 @@ impl Memory {
             plain_excess_bytes: plain_excess_bytes as usize,
             total_bytes: (free * HELD_PER_FREE_BYTE).max(limit / 32) as usize,
         })
+    }
+
+    /// Whether half of the memory is in use or reserved. That is well before anything is refused.
+    pub(super) fn is_half_full(&self) -> bool {
+        self.in_use() + self.reserved() >= self.available() / 2
     }
 
     /// Whether the limit is so far away that no flood reaches it within seconds.
@@ -255,7 +265,7 @@ impl Memory {
 
     /// Describes a shortage for people.
     pub(crate) fn shortage(&self) -> Option<String> {
-        let own = Pressure::at_percent(self.write_percent(0));
+        let own = self.own_write_pressure();
         if self.write_pressure() > own {
             return Some("another server's or a witness's memory is short".into());
         }

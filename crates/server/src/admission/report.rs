@@ -11,11 +11,13 @@ use tokio::time::{sleep, timeout};
 
 use super::cgroup::Cgroups;
 use crate::api::ApiState;
+use crate::throttle::Throttle;
 
 const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
 const LAG_INTERVAL: Duration = Duration::from_millis(20);
 const PEER_SILENCE_MAX: Duration = Duration::from_secs(1);
 const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
+const STREAMS_INTERVAL: Duration = Duration::from_secs(1);
 const GROUPS_INTERVAL: Duration = Duration::from_millis(100);
 /// A visit of all groups is followed by a rest that is this many times as long.
 const GROUPS_REST: u32 = 20;
@@ -27,6 +29,7 @@ const USERS_MAX: usize = 100;
 pub(crate) async fn follow_forever(api: Arc<ApiState>) {
     tokio::join!(
         follow_memory(&api),
+        follow_streams(&api),
         follow_groups(&api),
         follow_queues(&api),
         follow_lag(&api),
@@ -54,6 +57,27 @@ async fn follow_memory(api: &ApiState) {
                 MEMORY_INTERVAL
             })
             .await;
+        }
+    }
+}
+
+/// Ends the streams of slow readers once memory is half full.
+async fn follow_streams(api: &ApiState) {
+    let (admission, warnings) = (&api.calls.admission, Throttle::default());
+    loop {
+        sleep(STREAMS_INTERVAL).await;
+        let streams = Arc::clone(&admission.slow_streams);
+        streams.note_compacted(api.publisher.version().state.kv().compacted());
+        if admission.memory.is_half_full()
+            && let Ok(count @ 1..) = spawn_blocking(move || streams.end(Instant::now())).await
+        {
+            api.metrics.http_slow_streams.increment(count as u64);
+            if warnings.allows() {
+                tracing::warn!(
+                    count,
+                    "reset streams that are read too slowly, to free their memory"
+                );
+            }
         }
     }
 }

@@ -211,6 +211,10 @@ impl Meter {
         kind: Kind,
         is_grpc: bool,
     ) -> Body {
+        let body = match kind {
+            Kind::Stream => self.admission.slow_streams.track(body),
+            _ => body,
+        };
         let mut download = Download {
             first: None,
             _call: call,

@@ -1,0 +1,195 @@
+//! Ends the streams of slow readers to free their memory (docs/guides/memory.md#answers).
+//!
+//! A stream shares its values with the key space, so no budget counts them. But after a compaction
+//! it may be their only holder. It cannot give them up itself, since it is polled only when its
+//! client reads.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+
+use axum::body::Body;
+use bytes::Bytes;
+use hyper::body::{Body as HttpBody, Frame, SizeHint};
+
+use super::lock;
+
+const LAG_MAX: Duration = Duration::from_secs(10);
+
+/// How far a client is behind its stream: the time that the stream has waited for the client, less
+/// the time in which it had nothing to send.
+struct Reading {
+    /// As of `polled_at`.
+    lag: Duration,
+    polled_at: Instant,
+    awaits_client: bool,
+    /// The compacted revision when the lag began.
+    compacted: u64,
+}
+
+impl Reading {
+    fn new(now: Instant, compacted: u64) -> Self {
+        Self {
+            lag: Duration::ZERO,
+            polled_at: now,
+            awaits_client: true,
+            compacted,
+        }
+    }
+
+    fn lag(&self, now: Instant) -> Duration {
+        let time = now.saturating_duration_since(self.polled_at);
+        match self.awaits_client {
+            true => LAG_MAX.min(self.lag + time),
+            false => self.lag.saturating_sub(time),
+        }
+    }
+
+    fn note_poll(&mut self, now: Instant, has_sent: bool, compacted: u64) {
+        (self.lag, self.polled_at, self.awaits_client) = (self.lag(now), now, has_sent);
+        if self.lag.is_zero() {
+            self.compacted = compacted;
+        }
+    }
+
+    /// Without a compaction, a client that still reads may finish, or it would begin again for good.
+    fn is_too_slow(&self, now: Instant, compacted: u64) -> bool {
+        let has_stalled = now >= self.polled_at + LAG_MAX;
+        let is_overtaken = self.lag(now) == LAG_MAX && compacted > self.compacted;
+        self.awaits_client && (has_stalled || is_overtaken)
+    }
+}
+
+struct Stream {
+    body: Body,
+    /// `None` once it was ended.
+    reading: Option<Reading>,
+}
+
+/// The bodies of all open streams.
+#[derive(Default)]
+pub(crate) struct SlowStreams {
+    open: Mutex<BTreeMap<u64, Arc<Mutex<Stream>>>>,
+    serial: AtomicU64,
+    compacted: AtomicU64,
+}
+
+impl SlowStreams {
+    pub(crate) fn track(self: &Arc<Self>, body: Body) -> Body {
+        let reading = Some(Reading::new(Instant::now(), self.compacted.load(Relaxed)));
+        let stream = Arc::new(Mutex::new(Stream { body, reading }));
+        let (all, serial) = (Arc::clone(self), self.serial.fetch_add(1, Relaxed));
+        lock(&self.open).insert(serial, Arc::clone(&stream));
+        Body::new(Tracked {
+            all,
+            serial,
+            stream,
+        })
+    }
+
+    pub(super) fn note_compacted(&self, revision: u64) {
+        self.compacted.store(revision, Relaxed);
+    }
+
+    /// Frees what slow streams hold, which can take long. Their clients get a reset when they read
+    /// again. Returns how many there were.
+    pub(super) fn end(&self, now: Instant) -> usize {
+        let compacted = self.compacted.load(Relaxed);
+        let open = Vec::from_iter(lock(&self.open).values().cloned());
+        let take_body = |stream: Arc<Mutex<Stream>>| {
+            // A stream that is being polled is not waiting for its client.
+            let mut stream = stream.try_lock().ok()?;
+            (stream.reading).take_if(|it| it.is_too_slow(now, compacted))?;
+            let reset = Err::<Bytes, _>("this stream is read too slowly");
+            let reset = Body::from_stream(futures_util::stream::iter([reset]));
+            Some(std::mem::replace(&mut stream.body, reset))
+        };
+        open.into_iter().filter_map(take_body).map(drop).count()
+    }
+}
+
+struct Tracked {
+    all: Arc<SlowStreams>,
+    serial: u64,
+    stream: Arc<Mutex<Stream>>,
+}
+
+impl Drop for Tracked {
+    fn drop(&mut self) {
+        lock(&self.all.open).remove(&self.serial);
+    }
+}
+
+impl HttpBody for Tracked {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let mut stream = lock(&self.stream);
+        let polled = Pin::new(&mut stream.body).poll_frame(cx);
+        if let Some(reading) = &mut stream.reading {
+            let compacted = self.all.compacted.load(Relaxed);
+            reading.note_poll(Instant::now(), polled.is_ready(), compacted);
+        }
+        polled
+    }
+
+    fn is_end_stream(&self) -> bool {
+        lock(&self.stream).body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        lock(&self.stream).body.size_hint()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::{FutureExt, StreamExt, stream};
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn a_slow_reader_is_ended_only_behind_a_compaction_and_an_idle_one_never() {
+        let mut now = Instant::now();
+        let mut reading = Reading::new(now, 5);
+        for _ in 0..60 {
+            now += SECOND;
+            reading.note_poll(now, true, 5);
+        }
+        assert!(!reading.is_too_slow(now + SECOND, 5));
+        assert!(reading.is_too_slow(now + SECOND, 6));
+        assert!(reading.is_too_slow(now + LAG_MAX, 5));
+        reading.note_poll(now, false, 6);
+        now += 60 * SECOND;
+        assert!(!reading.is_too_slow(now, 6));
+        reading.note_poll(now, true, 6);
+        assert!(!reading.is_too_slow(now + SECOND, 7));
+    }
+
+    #[test]
+    fn a_stalled_stream_frees_its_data_unpolled_and_then_fails_once() {
+        let (all, data) = (Arc::<SlowStreams>::default(), Bytes::from(vec![1; 10]));
+        let body = Body::from_stream(stream::repeat(data.clone()).map(Ok::<_, axum::Error>));
+        let mut stalled = all.track(body).into_data_stream();
+        let idle = Body::from_stream(stream::pending::<Result<Bytes, axum::Error>>());
+        let mut idle = all.track(idle).into_data_stream();
+        assert!(idle.next().now_or_never().is_none());
+        assert!(matches!(stalled.next().now_or_never(), Some(Some(Ok(_)))));
+        let later = Instant::now() + LAG_MAX;
+        assert_eq!([all.end(later), all.end(later)], [1, 0]);
+        assert!(data.is_unique());
+        assert!(matches!(stalled.next().now_or_never(), Some(Some(Err(_)))));
+        assert!(matches!(stalled.next().now_or_never(), Some(None)));
+        drop((stalled, idle));
+        assert!(lock(&all.open).is_empty());
+    }
+}
