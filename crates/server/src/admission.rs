@@ -382,6 +382,11 @@ impl Admission {
         self.memory.room_before(Pressure::Critical)
     }
 
+    /// The memory that applying one write may take, which every server has to do.
+    pub(crate) fn write_room(&self) -> usize {
+        self.room().min(self.memory.peer_room())
+    }
+
     /// Sets memory aside for a request, unless others have taken it. Together they may not make
     /// memory short, or a flood of them would have others' writes refused.
     pub(crate) fn reserve(&self, bytes: usize) -> Result<Option<Counted>, Refusal> {
@@ -649,6 +654,19 @@ mod tests {
         assert!(admission.reserve(200 << 20).is_err() && admission.reserve(1_000).is_ok());
         drop(first);
         assert!(admission.reserve(200 << 20).is_ok() && admission.check_answer(400 << 20).is_err());
+    }
+
+    #[test]
+    fn a_write_must_fit_into_the_fullest_server() {
+        let (admission, _) = start();
+        admission.memory.note(100 << 20);
+        for (peer_mib, room_mib) in [(100, 563), (700, 286), (900, 102), (950, 0)] {
+            let peer = Memory::with_limit(Some(1 << 30));
+            peer.note(peer_mib << 20);
+            admission.memory.note_report(peer.report());
+            assert_eq!(admission.write_room() >> 20, room_mib);
+            assert!(peer_mib + room_mib as u64 <= 1 << 10);
+        }
     }
 
     #[tokio::test]

@@ -4,6 +4,7 @@
 //! The byte that answers a peer's liveness question carries it. Followers rarely ask each other, so
 //! a server also passes on what it has heard first-hand. Older releases send 0, and ignore the byte.
 
+use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -18,6 +19,8 @@ const BITS: u8 = 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fullness {
     Roomy,
+    /// Refuse only what takes very much memory at once.
+    Half,
     /// Refuse bulk writes that add data.
     Tight,
     /// Refuse all that adds data.
@@ -25,14 +28,25 @@ pub(super) enum Fullness {
 }
 
 impl Fullness {
-    /// A server refuses its own clients sooner. So a flood of reads at one stops no small writes at
-    /// the others.
-    pub(super) fn at_percent(percent: u64) -> Self {
-        match percent {
-            90.. => Self::Full,
-            72.. => Self::Tight,
-            _ => Self::Roomy,
+    const HIGHEST_FIRST: [Self; 4] = [Self::Full, Self::Tight, Self::Half, Self::Roomy];
+
+    /// The use of memory from which this level, and the next, are reported. A server refuses its
+    /// own clients sooner. So a flood of reads at one stops no small writes at the others.
+    pub(super) fn percents(self) -> Range<u64> {
+        match self {
+            Self::Roomy => 0..45,
+            Self::Half => 45..72,
+            Self::Tight => 72..90,
+            Self::Full => 90..100,
         }
+    }
+
+    pub(super) fn at_percent(percent: u64) -> Self {
+        Self::highest(|it| percent >= it.percents().start)
+    }
+
+    fn highest(holds: impl FnMut(&Self) -> bool) -> Self {
+        (Self::HIGHEST_FIRST.into_iter().find(holds)).unwrap_or(Self::Roomy)
     }
 }
 
@@ -46,9 +60,7 @@ impl Heard {
     }
 
     fn highest(&self, now: Instant) -> Fullness {
-        let is_valid = |it: &Fullness| self.0[*it as usize].is_some_and(|at| now < at + VALID_FOR);
-        let found = [Fullness::Full, Fullness::Tight].into_iter().find(is_valid);
-        found.unwrap_or(Fullness::Roomy)
+        Fullness::highest(|it| self.0[*it as usize].is_some_and(|at| now < at + VALID_FOR))
     }
 }
 

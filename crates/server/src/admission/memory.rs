@@ -166,7 +166,7 @@ impl Memory {
         self.pressure()
             .max(self.own_write_pressure().min(Pressure::Critical))
             .max(match self.peers.highest(Instant::now()) {
-                Fullness::Roomy => Pressure::None,
+                Fullness::Roomy | Fullness::Half => Pressure::None,
                 Fullness::Tight => Pressure::Short,
                 Fullness::Full => Pressure::Critical,
             })
@@ -255,6 +255,12 @@ impl Memory {
         };
         let room = (limit / 100 * percent).saturating_sub(self.in_use());
         usize::try_from(room).unwrap_or(usize::MAX)
+    }
+
+    /// The bytes that the fullest other server is sure to have left, if it has the same limit.
+    pub(super) fn peer_room(&self) -> usize {
+        let percent = 100 - self.peers.highest(Instant::now()).percents().end;
+        (self.available() / 100 * percent) as usize
     }
 
     /// The memory for the vital requests under way, and as much for the others.

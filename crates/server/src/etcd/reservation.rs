@@ -53,7 +53,7 @@ fn only_deletes(op: &KvOp) -> bool {
 fn check_room(bytes: usize, room: usize) -> Result<(), Status> {
     match bytes > room {
         true => Err(Status::resource_exhausted(format!(
-            "quorate: the request needs more than the {} MiB of memory that this server has left; \
+            "quorate: the request needs more than the {} MiB of memory that a server has left; \
              set a limit on its reads, or delete at most 1,000 keys at a time",
             room >> 20
         ))),
@@ -85,7 +85,7 @@ impl Etcd {
             return Ok(None);
         }
         let admission = &self.api.calls.admission;
-        let room = admission.room().max(BULK_ANSWER_BYTES);
+        let room = admission.write_room().max(BULK_ANSWER_BYTES);
         let quick = (self.api.publisher.version().state.kv()).memory_for(op, MANY_KEYS, room);
         let bytes = match quick {
             Some(bytes) => bytes,
