@@ -25,6 +25,8 @@ const LARGE_PIECE_BYTES: usize = 8 << 10;
 const CACHED_BYTES_MAX: usize = 1 << 20;
 /// Visiting or freeing this many events on the network thread would delay keep-alives.
 const MANY_EVENTS: usize = 4_096;
+/// The gateway needs a kilobyte for each event of a message, however small that is.
+const FRAGMENT_EVENTS_MAX: usize = 2 * MANY_EVENTS;
 
 // Field numbers in `WatchResponse`, `Event` and `KeyValue`.
 const EVENTS_TAG: u32 = 11;
@@ -152,15 +154,13 @@ impl Answer {
             fragment: true,
             ..head.clone()
         };
-        let bytes_max = match may_split {
-            true => MESSAGE_BYTES_MAX - fragment.encoded_len(),
-            false => usize::MAX,
-        };
+        let bytes_max = MESSAGE_BYTES_MAX - fragment.encoded_len();
         let mut rest = VecDeque::from(events);
         visit(rest.len(), || {
             let (mut count, mut bytes) = (0, 0);
             while let Some(more) = rest.get(count).map(|it| encoded_len(it)) {
-                if count > 0 && bytes + more >= bytes_max {
+                let is_full = bytes + more >= bytes_max || count == FRAGMENT_EVENTS_MAX;
+                if may_split && count > 0 && is_full {
                     let events = rest.drain(..take(&mut count)).collect();
                     answers.push_back(Self::new(fragment.clone(), events, take(&mut bytes)));
                 }
@@ -347,10 +347,10 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn many_events_are_sent_like_few() {
-        let sending = tokio::spawn(async { [false, true].map(|it| sent(&[200; 10_000], it)) });
+        let sending = tokio::spawn(async { [false, true].map(|it| sent(&[10; 10_000], it)) });
         let [whole, split] = sending.await.unwrap();
         assert_eq!(whole, [10_000]);
-        assert_eq!((split.len(), split.iter().sum::<usize>()), (2, 10_000));
+        assert_eq!(split, [8_192, 1_808]);
     }
 
     #[test]
