@@ -11,7 +11,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::pacer::{Paced, Pacer};
 
-/// The bytes of one turn. A connection with only keep-alives hardly ever needs another.
+/// The bytes of one turn.
 const TURN_BYTES: usize = 128 << 10;
 /// About the time to copy them.
 const TURN_TIME: Duration = Duration::from_micros(250);
@@ -19,21 +19,40 @@ const TURN_TIME: Duration = Duration::from_micros(250);
 const READING_TIME_MAX: Duration = Duration::from_micros(500);
 /// A shorter read has probably emptied the socket.
 const FULL_READ_BYTES: usize = 1 << 10;
-/// What a new connection may move before its first turn. Hundreds may open at once.
-const FIRST_BYTES: usize = 16 << 10;
+/// What a new or quiet connection may move without a turn. Hundreds may open at once.
+const FREE_BYTES: usize = 16 << 10;
+/// A connection is quiet if its bytes last this long. A turn can take a round of all connections,
+/// and its keep-alives must not wait for that.
+const QUIET_TIME: Duration = Duration::from_millis(250);
 
 struct Direction {
     paced: Paced,
     left: usize,
+    /// When `left` was refilled; `None` while it waits for a turn.
+    refilled_at: Option<Instant>,
 }
 
 impl Direction {
+    fn new(pacer: &Arc<Pacer>) -> Self {
+        Self {
+            paced: Paced::new(pacer.lane()),
+            left: FREE_BYTES,
+            refilled_at: Some(Instant::now()),
+        }
+    }
+
     fn poll_ready(&mut self, cx: &Context<'_>) -> Poll<()> {
-        if self.left == 0 {
+        if self.left > 0 {
+            return Poll::Ready(());
+        }
+        if (self.refilled_at.take()).is_some_and(|it| it.elapsed() >= QUIET_TIME) {
+            self.left = FREE_BYTES;
+        } else {
             ready!(self.paced.poll_turn(cx));
             self.paced.charge(TURN_TIME);
             self.left = TURN_BYTES;
         }
+        self.refilled_at = Some(Instant::now());
         Poll::Ready(())
     }
 }
@@ -51,14 +70,10 @@ pub(super) struct Socket<S> {
 
 impl<S> Socket<S> {
     pub(super) fn new(stream: S, pacer: &Arc<Pacer>, place: OwnedSemaphorePermit) -> Self {
-        let direction = || Direction {
-            paced: Paced::new(pacer.lane()),
-            left: FIRST_BYTES,
-        };
         Self {
             stream,
-            reading: direction(),
-            writing: direction(),
+            reading: Direction::new(pacer),
+            writing: Direction::new(pacer),
             reads_since: None,
             _place: place,
         }
@@ -107,5 +122,29 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<S> {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+
+    use super::*;
+
+    #[test]
+    fn only_a_quiet_connection_goes_on_without_a_turn() {
+        let (pacer, cx) = (Pacer::new(1), Context::from_waker(Waker::noop()));
+        Paced::new(pacer.lane()).charge(Duration::from_secs(1));
+        let spent_within = |time| Direction {
+            left: 0,
+            refilled_at: Some(Instant::now() - time),
+            ..Direction::new(&pacer)
+        };
+        let mut quiet = spent_within(QUIET_TIME);
+        assert!(quiet.poll_ready(&cx).is_ready() && quiet.left == FREE_BYTES);
+        let mut busy = spent_within(Duration::ZERO);
+        assert!(busy.poll_ready(&cx).is_pending());
+        // The time that it waits does not make it quiet.
+        assert_eq!(busy.refilled_at, None);
     }
 }
