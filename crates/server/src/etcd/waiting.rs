@@ -19,6 +19,10 @@ const QUEUE_BATCHES: usize = 64;
 const LOOKUPS_MAX: usize = 16;
 /// Changes that are looked up at a time. The network thread may wait for the table meanwhile.
 const SLICE_CHANGES: usize = 1_024;
+/// The changes of one version that are copied for a prefix, and for all prefixes together. Followers
+/// that would get more are dropped too, since no budget counts these copies.
+const BATCH_CHANGES_MAX: usize = 4_096;
+const COPIED_CHANGES_MAX: usize = 65_536;
 
 /// The table.
 ///
@@ -45,6 +49,28 @@ struct Table {
 
 /// Changes below one prefix, in order and in whole revisions. All followers share them.
 pub(crate) type Changes = Arc<[KvChange]>;
+
+/// The changes of one version, by followed prefix.
+#[derive(Default)]
+struct Batches {
+    /// `None`: too many.
+    of: HashMap<Blob, Option<Vec<KvChange>>>,
+    copied: usize,
+}
+
+impl Batches {
+    fn add(&mut self, prefix: &Blob, change: &KvChange) {
+        let entry = self.of.entry(prefix.clone()).or_insert(Some(Vec::new()));
+        let Some(batch) = entry else { return };
+        if batch.len() < BATCH_CHANGES_MAX && self.copied < COPIED_CHANGES_MAX {
+            batch.push(change.clone());
+            self.copied += 1;
+        } else {
+            self.copied -= batch.len();
+            *entry = None;
+        }
+    }
+}
 
 impl Waiting {
     pub(crate) fn new(publisher: Arc<Publisher>) -> Arc<Self> {
@@ -133,7 +159,7 @@ impl Waiting {
 
     /// Wakes the waiters of all changes since the last call.
     fn look(&self, store: &KvStore) {
-        let mut batches = HashMap::new();
+        let mut batches = Batches::default();
         let from = self.lock().first_wanted(store);
         let mut changes = from.into_iter().flat_map(|from| store.changes(from));
         loop {
@@ -143,10 +169,14 @@ impl Waiting {
             }
             self.lock().look(&slice, &mut batches);
         }
-        let batches = Vec::from_iter(batches.into_iter().map(|(prefix, it)| (prefix, it.into())));
+        let share = |(prefix, batch): (_, Option<_>)| (prefix, batch.map(Changes::from));
+        let batches = Vec::from_iter(batches.of.into_iter().map(share));
         let mut table = self.lock();
         for (prefix, batch) in &batches {
-            table.send(prefix, batch);
+            match batch {
+                Some(batch) => table.send(prefix, batch),
+                None => drop(table.prefixes.remove(prefix)),
+            }
         }
         table.seen = table.seen.max(store.revision());
     }
@@ -181,7 +211,7 @@ impl Table {
     }
 
     /// Wakes the waiters of these changes, and adds each change to its followed prefixes' batches.
-    fn look(&self, changes: &[&KvChange], batches: &mut HashMap<Blob, Vec<KvChange>>) {
+    fn look(&self, changes: &[&KvChange], batches: &mut Batches) {
         for &change in changes {
             if let KvChange::Delete { key, .. } = change
                 && let Some(list) = self.keys.get(key)
@@ -192,10 +222,7 @@ impl Table {
                 continue;
             }
             for prefix in self.prefixes_of(change.key()) {
-                batches
-                    .entry(prefix.clone())
-                    .or_default()
-                    .push(change.clone());
+                batches.add(prefix, change);
             }
         }
     }
@@ -255,7 +282,7 @@ pub(crate) struct Follow {
 }
 
 impl Follow {
-    /// The next changes. `None` if the follower lagged too far: begin again from a version.
+    /// The next changes. `None` if the follower was dropped: begin again from a version.
     pub(crate) async fn next(&mut self) -> Option<Changes> {
         self.changes.recv().await
     }
@@ -341,6 +368,23 @@ mod tests {
             2 * SLICE_CHANGES + 1
         );
         is_woken(&waiter).await;
+    }
+
+    #[tokio::test]
+    async fn followers_of_too_many_changes_begin_again_and_others_do_not() {
+        let mut space = Space::default();
+        let waiting = Waiting::new(Arc::clone(&space.publisher));
+        let follow = |depth| waiting.follow("p/".repeat(depth).as_str().into());
+        let mut nested = Vec::from_iter((1..=40).map(follow));
+        let mut narrow = waiting.follow("q/".into());
+        for n in 0..=BATCH_CHANGES_MAX {
+            space.apply(put(&format!("{}{n}", "p/".repeat(40)), ""));
+        }
+        space.put("q/a", "");
+        for follow in &mut nested {
+            assert_eq!(next(follow).await, None);
+        }
+        assert_eq!(next(&mut narrow).await.unwrap().len(), 1);
     }
 
     #[tokio::test]
