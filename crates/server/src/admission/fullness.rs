@@ -30,8 +30,8 @@ pub(super) enum Fullness {
 impl Fullness {
     const HIGHEST_FIRST: [Self; 4] = [Self::Full, Self::Tight, Self::Half, Self::Roomy];
 
-    /// The use of memory from which this level, and the next, are reported. A server refuses its
-    /// own clients sooner. So a flood of reads at one stops no small writes at the others.
+    /// The use of memory at which this level is reported. A server refuses its own clients sooner.
+    /// So a flood of reads at one stops no small writes at the others.
     pub(super) fn percents(self) -> Range<u64> {
         match self {
             Self::Roomy => 0..45,

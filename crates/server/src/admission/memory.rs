@@ -156,7 +156,7 @@ impl Memory {
         Pressure::at_percent(self.percent(self.in_use()))
     }
 
-    /// The same with the reserves, but without the other servers.
+    /// This server's pressure, with its reserves counted as used.
     fn own_write_pressure(&self) -> Pressure {
         Pressure::at_percent(self.write_percent(0))
     }
