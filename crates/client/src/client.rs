@@ -39,7 +39,7 @@ const PROOF_MAX: Duration = Duration::from_secs(1);
 /// After this long without an answer the next server is asked too: the first may be cut off.
 const ASK_NEXT_AFTER: Duration = Duration::from_millis(500);
 
-/// After each server has failed this often in a row, the log says why.
+/// A session or watch logs a warning after this many failed attempts in a row at every server.
 const WARNING_ROUNDS: usize = 8;
 
 /// How to reach the cluster.

@@ -68,7 +68,7 @@ pub fn parse_timestamp(text: &str) -> Result<u64, TimeError> {
     let wrong = || TimeError::Timestamp(text.to_owned());
     let pieces = Pieces::parse(trimmed).map_err(|_| wrong())?;
     let zone = match pieces.to_numeric_offset() {
-        // The parser takes up to 25 hours, RFC 3339 only 23.
+        // jiff accepts offsets of up to 25:59, but RFC 3339 allows only 23:59.
         Some(offset) if offset.seconds().abs() >= 24 * 3_600 => return Err(wrong()),
         Some(offset) => offset.to_time_zone(),
         None if pieces.time_zone_annotation().is_some() => {

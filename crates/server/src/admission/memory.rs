@@ -156,7 +156,7 @@ impl Memory {
         Pressure::at_percent(self.percent(self.in_use()))
     }
 
-    /// This server's pressure, with its reserves counted as used.
+    /// This server's memory pressure, counting what is reserved for elections and lease expiry.
     fn own_write_pressure(&self) -> Pressure {
         Pressure::at_percent(self.write_percent(0))
     }

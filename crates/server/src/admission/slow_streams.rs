@@ -26,7 +26,7 @@ struct Reading {
     lag: Duration,
     polled_at: Instant,
     awaits_client: bool,
-    /// The compacted revision when the lag began.
+    /// The key space's compacted revision when the client fell behind, to detect later compactions.
     compacted: u64,
 }
 
@@ -55,7 +55,8 @@ impl Reading {
         }
     }
 
-    /// Without a compaction, a client that still reads may finish, or it would begin again for good.
+    /// A client that still reads is spared unless a compaction has happened: after each reset it
+    /// would start the same revision again, and never finish.
     fn is_too_slow(&self, now: Instant, compacted: u64) -> bool {
         let has_stalled = now >= self.polled_at + LAG_MAX;
         let is_overtaken = self.lag(now) == LAG_MAX && compacted > self.compacted;

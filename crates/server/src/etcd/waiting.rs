@@ -50,10 +50,10 @@ struct Table {
 /// Changes below one prefix, in order and in whole revisions. All followers share them.
 pub(crate) type Changes = Arc<[KvChange]>;
 
-/// The changes of one version, by followed prefix.
+/// The changes of one version, grouped by the prefixes that have followers.
 #[derive(Default)]
 struct Batches {
-    /// `None`: too many.
+    /// `None` if the prefix had too many changes to copy.
     of: HashMap<Blob, Option<Vec<KvChange>>>,
     copied: usize,
 }
@@ -282,7 +282,8 @@ pub(crate) struct Follow {
 }
 
 impl Follow {
-    /// The next changes. `None` if the follower was dropped: begin again from a version.
+    /// The next changes. `None` if the follower lagged or had too many changes at once. The caller
+    /// must then follow again, and catch up from the history.
     pub(crate) async fn next(&mut self) -> Option<Changes> {
         self.changes.recv().await
     }

@@ -21,8 +21,8 @@ const READING_TIME_MAX: Duration = Duration::from_micros(500);
 const FULL_READ_BYTES: usize = 1 << 10;
 /// What a new or quiet connection may move without a turn. Hundreds may open at once.
 const FREE_BYTES: usize = 16 << 10;
-/// A connection is quiet if its bytes last this long. A turn can take a round of all connections,
-/// and its keep-alives must not wait for that.
+/// A connection is quiet if it takes this long to use up its allowance of bytes. It then skips the
+/// pacer's queue, where its keep-alives could wait behind all other connections.
 const QUIET_TIME: Duration = Duration::from_millis(250);
 
 struct Direction {
