@@ -179,10 +179,10 @@ impl Replica {
             };
             self.pending.answer(origin, response, out);
         } else {
-            let may_be_asked = !self.pending.forwarded.is_empty();
+            let last_forwarded = self.pending.forwarded.keys().next_back().copied();
             self.pending
                 .own_replies
-                .applied(index, outcome, may_be_asked, out);
+                .applied(index, outcome, last_forwarded, out);
         }
         self.note_applied(now, entry, events, out);
     }

@@ -19,6 +19,15 @@ pub(crate) const CARRIED_BYTES_MAX: usize = 256 * 1024;
 /// and their calls end as unknown.
 const KEPT_BYTES_MAX: usize = 256 * 1024 * 1024;
 
+/// An outcome that the leader's answer to a forwarded call may refer to.
+#[derive(Debug)]
+struct Kept {
+    outcome: Outcome,
+    bytes: usize,
+    /// The last call that had been forwarded when its entry was applied.
+    last_forwarded: CallId,
+}
+
 /// Large outcomes, and the calls that wait for them.
 ///
 /// # Invariants
@@ -27,7 +36,7 @@ const KEPT_BYTES_MAX: usize = 256 * 1024 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct OwnReplies {
     /// Applied here, while the leader's answer may be on its way.
-    kept: BTreeMap<LogIndex, (Outcome, usize)>,
+    kept: BTreeMap<LogIndex, Kept>,
     bytes: usize,
     /// Answered by the leader, but not yet applied here.
     awaited: BTreeMap<LogIndex, (CallId, Time)>,
@@ -47,33 +56,38 @@ impl OwnReplies {
         self.awaited.len()
     }
 
-    /// An entry was applied that this replica did not propose. `may_be_asked`: whether an answer
-    /// about it may be on its way.
+    /// An entry was applied that this replica did not propose. `last_forwarded` is the last call
+    /// that waits for the leader's answer.
     pub(crate) fn applied(
         &mut self,
         index: LogIndex,
         outcome: Outcome,
-        may_be_asked: bool,
+        last_forwarded: Option<CallId>,
         out: &mut Vec<Output>,
     ) {
         if let Some((call, _)) = self.awaited.remove(&index) {
             let response = Response::Applied { outcome, index };
             out.push(Output::Answer { call, response });
         } else if is_large(&outcome) {
-            if !may_be_asked {
+            let Some(last_forwarded) = last_forwarded else {
                 return out.push(Output::FreeOutcome(outcome));
-            }
+            };
             let bytes = match &outcome {
                 // Short keys take more memory than their encoding.
                 Ok(Reply::Kv { reply, .. }) => reply.memory_bytes(),
                 _ => size_bytes(&outcome),
             };
-            self.kept.insert(index, (outcome, bytes));
+            self.kept.insert(
+                index,
+                Kept {
+                    outcome,
+                    bytes,
+                    last_forwarded,
+                },
+            );
             self.bytes += bytes;
             while self.bytes > KEPT_BYTES_MAX && self.kept.len() > 1 {
-                let (_, (oldest, bytes)) = self.kept.pop_first().expect("there are several");
-                out.push(Output::FreeOutcome(oldest));
-                self.bytes -= bytes;
+                self.drop_oldest(out);
             }
         }
     }
@@ -92,7 +106,7 @@ impl OwnReplies {
             return;
         }
         let response = match self.kept.remove(&index) {
-            Some((outcome, bytes)) => {
+            Some(Kept { outcome, bytes, .. }) => {
                 self.bytes -= bytes;
                 Response::Applied { outcome, index }
             }
@@ -102,11 +116,25 @@ impl OwnReplies {
         out.push(Output::Answer { call, response });
     }
 
-    /// Drops all kept outcomes, because no more answers are on their way.
-    pub(crate) fn forget_kept(&mut self, out: &mut Vec<Output>) {
-        let kept = std::mem::take(&mut self.kept).into_values();
-        out.extend(kept.map(|(outcome, _)| Output::FreeOutcome(outcome)));
-        self.bytes = 0;
+    /// Drops the outcomes that no waiting call can have caused. `first_forwarded` is the first call
+    /// that waits for the leader's answer. A busy server always has one, and would otherwise collect
+    /// the outcomes of all other servers' clients.
+    pub(crate) fn drop_unclaimed(
+        &mut self,
+        first_forwarded: Option<CallId>,
+        out: &mut Vec<Output>,
+    ) {
+        while let Some((_, oldest)) = self.kept.first_key_value()
+            && first_forwarded.is_none_or(|call| call > oldest.last_forwarded)
+        {
+            self.drop_oldest(out);
+        }
+    }
+
+    fn drop_oldest(&mut self, out: &mut Vec<Output>) {
+        let (_, oldest) = self.kept.pop_first().expect("the caller saw one");
+        self.bytes -= oldest.bytes;
+        out.push(Output::FreeOutcome(oldest.outcome));
     }
 
     /// A snapshot replaced the state at `index`, so the outcomes of entries up to there are
@@ -137,7 +165,7 @@ impl OwnReplies {
     pub(crate) fn check_invariants(&self, applied: LogIndex) {
         assert_eq!(
             self.bytes,
-            self.kept.values().map(|(_, bytes)| bytes).sum::<usize>(),
+            self.kept.values().map(|it| it.bytes).sum::<usize>(),
             "the sizes of kept outcomes do not add up"
         );
         assert!(
@@ -186,12 +214,12 @@ mod tests {
         };
         let mut replies = OwnReplies::default();
         let mut out = Vec::new();
-        replies.applied(LogIndex(5), large.clone(), true, &mut out);
+        replies.applied(LogIndex(5), large.clone(), Some(CallId(1)), &mut out);
         assert!(out.is_empty(), "{out:?}");
         assert!(is_answered(&answered(&mut replies, 5, 6), &meant(5)));
         assert!(answered(&mut replies, 7, 6).is_empty());
         assert_eq!(replies.len(), 1);
-        replies.applied(LogIndex(7), large, true, &mut out);
+        replies.applied(LogIndex(7), large, Some(CallId(1)), &mut out);
         assert!(is_answered(&out, &meant(7)));
         assert_eq!(replies.len(), 0);
     }
@@ -201,8 +229,8 @@ mod tests {
         let mut replies = OwnReplies::default();
         // Small outcomes are sent, and without a waiting call nothing is kept.
         let mut out = Vec::new();
-        replies.applied(LogIndex(5), outcome(10), true, &mut out);
-        replies.applied(LogIndex(6), outcome(CARRIED_BYTES_MAX), false, &mut out);
+        replies.applied(LogIndex(5), outcome(10), Some(CallId(1)), &mut out);
+        replies.applied(LogIndex(6), outcome(CARRIED_BYTES_MAX), None, &mut out);
         assert!(matches!(out.drain(..).as_slice(), [Output::FreeOutcome(_)]));
         for index in [5, 6] {
             assert!(is_answered(
@@ -223,12 +251,27 @@ mod tests {
     }
 
     #[test]
+    fn an_outcome_is_kept_only_until_the_calls_before_it_are_answered() {
+        let (mut replies, mut out) = (OwnReplies::default(), Vec::new());
+        for (index, last) in [(5, 10), (6, 20)] {
+            let large = outcome(CARRIED_BYTES_MAX);
+            replies.applied(LogIndex(index), large, Some(CallId(last)), &mut out);
+        }
+        let freed = [10, 11, 20, 21].map(|first| {
+            replies.drop_unclaimed(Some(CallId(first)), &mut out);
+            replies.check_invariants(LogIndex(6));
+            out.len()
+        });
+        assert_eq!(freed, [0, 1, 1, 2]);
+    }
+
+    #[test]
     fn kept_outcomes_are_bounded_in_bytes() {
         let mut replies = OwnReplies::default();
         let mut out = Vec::new();
         for index in 1..=5 {
             let large = outcome(KEPT_BYTES_MAX / 4);
-            replies.applied(LogIndex(index), large, true, &mut out);
+            replies.applied(LogIndex(index), large, Some(CallId(1)), &mut out);
             replies.check_invariants(LogIndex(index));
         }
         assert!(replies.bytes <= KEPT_BYTES_MAX);
@@ -240,7 +283,7 @@ mod tests {
             &answered(&mut replies, 5, 5),
             &Response::Unknown
         ));
-        replies.forget_kept(&mut out);
+        replies.drop_unclaimed(None, &mut out);
         assert_eq!(out.len(), 4, "all but the answered one are freed elsewhere");
         replies.check_invariants(LogIndex(5));
     }

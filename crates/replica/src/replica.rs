@@ -619,9 +619,8 @@ impl Replica {
         }
         self.pending.reading.retain(|_, calls| !calls.is_empty());
         self.pending.own_replies.time_out(now, out);
-        if self.pending.forwarded.is_empty() {
-            self.pending.own_replies.forget_kept(out);
-        }
+        let first_forwarded = self.pending.forwarded.keys().next().copied();
+        (self.pending.own_replies).drop_unclaimed(first_forwarded, out);
     }
 
     /// After a stall of the step loop, the leader extends every session's deadline: keep-alives may
