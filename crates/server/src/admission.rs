@@ -11,6 +11,8 @@ mod fullness;
 mod intake;
 mod lag;
 pub(crate) mod memory;
+mod pressure;
+mod registry;
 pub(crate) mod report;
 mod slow_streams;
 pub(crate) mod turn;
@@ -35,7 +37,8 @@ use tokio::sync::oneshot;
 use self::backlog::BACKLOG;
 use self::footprint::Footprints;
 pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
-use self::memory::{Memory, Pressure};
+use self::memory::Memory;
+use self::pressure::Pressure;
 use self::slow_streams::SlowStreams;
 use crate::clock;
 use crate::metrics::Metrics;
@@ -197,11 +200,8 @@ pub(crate) struct Admission {
     pub(crate) footprints: Arc<Footprints>,
     pub(crate) slow_streams: Arc<SlowStreams>,
     reserved_bytes: Arc<AtomicUsize>,
-    request_bytes: AtomicUsize,
-    vital_bytes: AtomicUsize,
-    waiter_bytes: AtomicUsize,
-    release_bytes: AtomicUsize,
-    stream_bytes: AtomicUsize,
+    /// All connections' bytes in each [`Budget`].
+    intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
@@ -226,11 +226,7 @@ impl Admission {
             slow_streams: Arc::default(),
             memory,
             reserved_bytes: Arc::default(),
-            request_bytes: AtomicUsize::new(0),
-            vital_bytes: AtomicUsize::new(0),
-            waiter_bytes: AtomicUsize::new(0),
-            release_bytes: AtomicUsize::new(0),
-            stream_bytes: AtomicUsize::new(0),
+            intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
             buckets: Mutex::default(),
             metrics,
@@ -350,7 +346,7 @@ impl Admission {
     }
 
     pub(crate) fn lacks_memory(&self) -> bool {
-        self.memory.pressure() == Pressure::Exhausted
+        self.memory.pressure() >= Pressure::Exhausted
     }
 
     pub(crate) fn is_at_limit(&self) -> bool {
@@ -365,10 +361,13 @@ impl Admission {
     /// Refuses to begin or continue a watch: a heavy caller's while memory is short, and anybody's
     /// as the last resort.
     pub(crate) fn check_stream(&self, is_heavy: bool) -> Result<(), Refusal> {
-        match self.memory.pressure() {
-            Pressure::None => Ok(()),
-            Pressure::Short | Pressure::Critical if !is_heavy => Ok(()),
-            _ => Err(self.refuse(Class::CatchUps)),
+        let threshold = match is_heavy {
+            true => Pressure::Short,
+            false => Pressure::Exhausted,
+        };
+        match self.memory.pressure() < threshold {
+            true => Ok(()),
+            false => Err(self.refuse(Class::CatchUps)),
         }
     }
 
@@ -413,12 +412,12 @@ impl Admission {
         queue.has_waiters(user, address)
     }
 
-    /// Waits until a watch may read old changes. It cannot be refused, so it lines up again after a
-    /// pause. The pause grows, which gives most turns to those that can still finish in time.
-    pub(crate) async fn admit_catch_up(&self, user: &Principal) -> Seat {
+    /// Waits until a stream may catch up. It cannot be refused, so it lines up again after a pause.
+    /// The pause grows, which gives most turns to those that can still finish in time.
+    async fn admit_catch_up(&self, user: &Principal, has_memory: fn(&Self) -> bool) -> Seat {
         let mut pause = CATCH_UP_PAUSE_MIN;
         loop {
-            if self.may_catch_up()
+            if has_memory(self)
                 && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
             {
                 return seat;
@@ -660,7 +659,7 @@ mod tests {
     fn a_write_must_fit_into_the_fullest_server() {
         let (admission, _) = start();
         admission.memory.note(100 << 20);
-        for (peer_mib, room_mib) in [(100, 563), (700, 286), (900, 102), (950, 0)] {
+        for (peer_mib, room_mib) in [(100, 511), (700, 286), (900, 102), (950, 0)] {
             let peer = Memory::with_limit(Some(1 << 30));
             peer.note(peer_mib << 20);
             admission.memory.note_report(peer.report());

@@ -36,7 +36,6 @@ mod members;
 mod node_stream;
 mod operations;
 mod overload;
-mod pinned;
 mod proofs;
 mod pulled;
 mod record;

@@ -1,11 +1,10 @@
 //! Measures the memory of each client connection, whatever library or handler holds it
 //! (docs/guides/memory.md#connections). [`eviction`](super::eviction) decides which to close.
 
-use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use futures_util::future::Either;
 use quorate_heap::Account;
@@ -13,7 +12,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::eviction::{Usage, victims};
 use super::memory::Memory;
-use super::{Budget, Counted, lock};
+use super::registry::{Registration, Registry};
+use super::{Budget, Counted};
 use crate::metrics::{Metrics, resident_bytes};
 use crate::throttle::Throttle;
 
@@ -27,8 +27,7 @@ tokio::task_local! {
 /// The footprints of all open connections.
 pub(crate) struct Footprints {
     memory: Arc<Memory>,
-    open: Mutex<BTreeMap<u64, Weak<Footprint>>>,
-    serial: AtomicU64,
+    open: Registry<Footprint>,
     unchecked_bytes: AtomicUsize,
     metrics: Arc<Metrics>,
     warnings: Throttle,
@@ -38,8 +37,7 @@ impl Footprints {
     pub(super) fn new(memory: Arc<Memory>, metrics: Arc<Metrics>) -> Arc<Self> {
         Arc::new(Self {
             memory,
-            open: Mutex::default(),
-            serial: AtomicU64::new(0),
+            open: Registry::default(),
             unchecked_bytes: AtomicUsize::new(0),
             metrics,
             warnings: Throttle::default(),
@@ -47,29 +45,20 @@ impl Footprints {
     }
 
     pub(crate) fn open(self: &Arc<Self>, address: SocketAddr) -> Arc<Footprint> {
-        let footprint = Arc::new(Footprint {
+        self.open.add(|registration| Footprint {
             all: Arc::clone(self),
-            serial: self.serial.fetch_add(1, Relaxed),
+            _registration: registration,
             address,
             account: Account::default(),
             calls: Arc::default(),
             unsent_bytes: Arc::default(),
             intake_bytes: Default::default(),
             evicted: CancellationToken::new(),
-        });
-        lock(&self.open).insert(footprint.serial, Arc::downgrade(&footprint));
-        footprint
-    }
-
-    fn list(&self) -> Vec<Arc<Footprint>> {
-        lock(&self.open)
-            .values()
-            .filter_map(Weak::upgrade)
-            .collect()
+        })
     }
 
     pub(super) fn update_metric(&self) {
-        let bytes: usize = self.list().iter().map(|it| it.account.bytes()).sum();
+        let bytes: usize = self.open.list().iter().map(|it| it.account.bytes()).sum();
         self.metrics.http_buffer_bytes.set(bytes as f64);
     }
 
@@ -79,7 +68,7 @@ impl Footprints {
         let Some(budget) = self.memory.connection_budget() else {
             return;
         };
-        let mut open = self.list();
+        let mut open = self.open.list();
         open.retain(|it| !it.evicted.is_cancelled());
         let usages = Vec::from_iter(open.iter().map(|it| it.usage()));
         for index in victims(&usages, budget) {
@@ -106,13 +95,13 @@ impl Footprints {
 /// One connection's memory. Run each of its tasks by [`measure`](Self::measure) or [`inherit`].
 pub(crate) struct Footprint {
     all: Arc<Footprints>,
-    serial: u64,
+    _registration: Registration<Self>,
     address: SocketAddr,
     account: Account,
     calls: Arc<AtomicUsize>,
     unsent_bytes: Arc<AtomicUsize>,
     /// This connection's bytes in each [`Budget`].
-    intake_bytes: [Arc<AtomicUsize>; 5],
+    intake_bytes: [Arc<AtomicUsize>; Budget::COUNT],
     /// Cancelled when the connection has to close.
     pub(crate) evicted: CancellationToken,
 }
@@ -158,12 +147,6 @@ impl Footprint {
             admitted_bytes: requests + self.unsent_bytes.load(Relaxed),
             is_vital: held(Budget::VitalStreams) > 0,
         }
-    }
-}
-
-impl Drop for Footprint {
-    fn drop(&mut self) {
-        lock(&self.all.open).remove(&self.serial);
     }
 }
 

@@ -4,51 +4,23 @@
 //! The byte that answers a peer's liveness question carries it. Followers rarely ask each other, so
 //! a server also passes on what it has heard first-hand. Older releases send 0, and ignore the byte.
 
-use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::lock;
+use super::pressure::Pressure;
 
 /// Reports are repeated with the heartbeats, so an older one is from a server that is away.
 const VALID_FOR: Duration = Duration::from_secs(2);
 /// The bits of one report in the byte. The sender's own are the lowest.
 const BITS: u8 = 2;
-
-/// What a server asks of the others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Fullness {
-    Roomy,
-    /// Refuse only what takes very much memory at once.
-    Half,
-    /// Refuse bulk writes that add data.
-    Tight,
-    /// Refuse all that adds data.
-    Full,
-}
-
-impl Fullness {
-    const HIGHEST_FIRST: [Self; 4] = [Self::Full, Self::Tight, Self::Half, Self::Roomy];
-
-    /// The use of memory at which this level is reported. A server refuses its own clients sooner.
-    /// So a flood of reads at one stops no small writes at the others.
-    pub(super) fn percents(self) -> Range<u64> {
-        match self {
-            Self::Roomy => 0..45,
-            Self::Half => 45..72,
-            Self::Tight => 72..90,
-            Self::Full => 90..100,
-        }
-    }
-
-    pub(super) fn at_percent(percent: u64) -> Self {
-        Self::highest(|it| percent >= it.percents().start)
-    }
-
-    fn highest(holds: impl FnMut(&Self) -> bool) -> Self {
-        (Self::HIGHEST_FIRST.into_iter().find(holds)).unwrap_or(Self::Roomy)
-    }
-}
+/// The levels that a report can name, by their bits. Others are rounded down.
+const REPORTED: [Pressure; 1 << BITS] = [
+    Pressure::None,
+    Pressure::Half,
+    Pressure::Tight,
+    Pressure::Full,
+];
 
 /// When each level was last reported.
 #[derive(Debug, Default)]
@@ -59,8 +31,10 @@ impl Heard {
         self.0[usize::from(bits % (1 << BITS))] = Some(now);
     }
 
-    fn highest(&self, now: Instant) -> Fullness {
-        Fullness::highest(|it| self.0[*it as usize].is_some_and(|at| now < at + VALID_FOR))
+    /// The bits of the highest report that is still valid.
+    fn highest(&self, now: Instant) -> usize {
+        let is_valid = |at: &Option<Instant>| at.is_some_and(|at| now < at + VALID_FOR);
+        self.0.iter().rposition(is_valid).unwrap_or(0)
     }
 }
 
@@ -72,7 +46,8 @@ pub(super) struct PeerFullness {
 }
 
 impl PeerFullness {
-    pub(super) fn encode(&self, own: Fullness, now: Instant) -> u8 {
+    pub(super) fn encode(&self, own: Pressure, now: Instant) -> u8 {
+        let own = REPORTED.iter().rposition(|it| *it <= own).unwrap_or(0);
         own as u8 | (lock(&self.first_hand).highest(now) as u8) << BITS
     }
 
@@ -81,9 +56,16 @@ impl PeerFullness {
         lock(&self.relayed).note(byte >> BITS, now);
     }
 
-    pub(super) fn highest(&self, now: Instant) -> Fullness {
+    pub(super) fn highest(&self, now: Instant) -> Pressure {
         let first_hand = lock(&self.first_hand).highest(now);
-        first_hand.max(lock(&self.relayed).highest(now))
+        REPORTED[first_hand.max(lock(&self.relayed).highest(now))]
+    }
+
+    /// The percentage of its limit that the fullest peer is sure to have left.
+    pub(super) fn free_percent(&self, now: Instant) -> u64 {
+        let highest = self.highest(now);
+        let next = REPORTED.into_iter().find(|it| *it > highest);
+        next.map_or(0, |it| 100 - it.percent())
     }
 }
 
@@ -95,11 +77,11 @@ mod tests {
     fn a_report_reaches_the_other_follower_and_does_not_circle() {
         let [full, leader, other] = [(); 3].map(|()| PeerFullness::default());
         let mut now = Instant::now();
-        leader.note(full.encode(Fullness::Full, now), now);
+        leader.note(full.encode(Pressure::Full, now), now);
         let seen = [(); 4].map(|()| {
-            other.note(leader.encode(Fullness::Roomy, now), now);
-            leader.note(other.encode(Fullness::Roomy, now), now);
-            let is_full = other.highest(now) == Fullness::Full;
+            other.note(leader.encode(Pressure::None, now), now);
+            leader.note(other.encode(Pressure::None, now), now);
+            let is_full = other.highest(now) == Pressure::Full;
             now += VALID_FOR / 2;
             is_full
         });

@@ -55,6 +55,10 @@ pub(crate) enum Budget {
     Other,
 }
 
+impl Budget {
+    pub(super) const COUNT: usize = Self::Other as usize + 1;
+}
+
 /// What one request holds, until this is dropped.
 pub(crate) struct Intake {
     admission: Arc<Admission>,
@@ -78,13 +82,7 @@ impl Intake {
     }
 
     fn total_bytes(&self) -> &AtomicUsize {
-        match self.budget {
-            Budget::VitalStreams => &self.admission.stream_bytes,
-            Budget::VitalRequests => &self.admission.vital_bytes,
-            Budget::Waiters => &self.admission.waiter_bytes,
-            Budget::Releases => &self.admission.release_bytes,
-            Budget::Other => &self.admission.request_bytes,
-        }
+        &self.admission.intake_bytes[self.budget as usize]
     }
 
     /// Drop the intake after a refusal.

@@ -9,15 +9,10 @@ use quorate_replica::admission::Growth;
 
 use super::cgroup::{UNLIMITED, cgroup_limit};
 use super::eviction::ConnectionBudget;
-use super::fullness::{Fullness, PeerFullness};
+use super::fullness::PeerFullness;
 use super::lag::Lag;
+use super::pressure::Pressure;
 
-/// The rest is for snapshots, the kernel's buffers, and what other servers have admitted.
-const SHORT_PERCENT: u64 = 65;
-const CRITICAL_PERCENT: u64 = 80;
-const EXHAUSTED_PERCENT: u64 = 87;
-/// Every command that adds anything is refused below this, so only buffers can take memory here.
-const LAST_PERCENT: u64 = 93;
 /// Connections may hold this many times the memory that is free below [`CEILING_PERCENT`]. A fixed
 /// threshold would close them all, because freed memory stays resident for a while.
 const HELD_PER_FREE_BYTE: u64 = 16;
@@ -34,28 +29,6 @@ static HOST_BYTES: LazyLock<u64> = LazyLock::new(|| {
     let host = rustix::system::sysinfo();
     host.totalram.saturating_mul(host.mem_unit.into())
 });
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Pressure {
-    None,
-    /// Bulk work is refused.
-    Short,
-    /// All that adds data is refused.
-    Critical,
-    /// Watches are refused too.
-    Exhausted,
-}
-
-impl Pressure {
-    fn at_percent(percent: u64) -> Self {
-        match percent {
-            EXHAUSTED_PERCENT.. => Self::Exhausted,
-            CRITICAL_PERCENT.. => Self::Critical,
-            SHORT_PERCENT.. => Self::Short,
-            _ => Self::None,
-        }
-    }
-}
 
 #[derive(Debug)]
 pub(crate) struct Memory {
@@ -162,14 +135,13 @@ impl Memory {
     }
 
     /// The pressure on writes, which every server has to store.
-    pub(super) fn write_pressure(&self) -> Pressure {
-        self.pressure()
-            .max(self.own_write_pressure().min(Pressure::Critical))
-            .max(match self.peers.highest(Instant::now()) {
-                Fullness::Roomy | Fullness::Half => Pressure::None,
-                Fullness::Tight => Pressure::Short,
-                Fullness::Full => Pressure::Critical,
-            })
+    fn write_pressure(&self) -> Pressure {
+        let by_peers = match self.peers.highest(Instant::now()) {
+            Pressure::Full => Pressure::Critical,
+            Pressure::Tight => Pressure::Short,
+            _ => Pressure::None,
+        };
+        self.own_write_pressure().max(by_peers)
     }
 
     /// Whether a command has to be refused for what it adds. Large ones are refused first, so that
@@ -184,27 +156,25 @@ impl Memory {
             Growth::Reports => self.percent(self.in_use() + more),
             Growth::None => return false,
         };
-        match Pressure::at_percent(percent) {
-            Pressure::None | Pressure::Short => false,
-            Pressure::Exhausted if is_large => true,
+        let threshold = match self.peers.highest(Instant::now()) {
             // One full peer alone must not leave the groups without leaders.
-            Pressure::Critical | Pressure::Exhausted => {
-                let own = Fullness::at_percent(percent);
-                own.max(self.peers.highest(Instant::now())) == Fullness::Full
-            }
-        }
+            Pressure::Full => Pressure::Critical,
+            _ if is_large => Pressure::Exhausted,
+            _ => Pressure::Full,
+        };
+        percent >= threshold.percent()
     }
 
     /// `None` while there is no reason to close a connection.
     pub(super) fn connection_budget(&self) -> Option<ConnectionBudget> {
         let (limit, resident) = (self.available(), self.resident.load(Ordering::Relaxed));
         let (excess_bytes, plain_excess_bytes) = match self.own_write_pressure() {
-            Pressure::None if resident < limit / 4 => return None,
-            // A buffer that grows is held twice for a moment.
-            Pressure::None => (limit / 4, limit / 4),
-            Pressure::Short => (limit / 8, limit / 8),
             // Leftover buffers must not keep writes refused.
-            Pressure::Critical | Pressure::Exhausted => (limit / 8, limit / 64),
+            level if level >= Pressure::Critical => (limit / 8, limit / 64),
+            level if level >= Pressure::Short => (limit / 8, limit / 8),
+            _ if resident < limit / 4 => return None,
+            // A buffer that grows is held twice for a moment.
+            _ => (limit / 4, limit / 4),
         };
         let free = (limit / 100 * CEILING_PERCENT).saturating_sub(resident);
         Some(ConnectionBudget {
@@ -216,7 +186,7 @@ impl Memory {
 
     /// Whether half of the memory is in use or reserved. That is well before anything is refused.
     pub(super) fn is_half_full(&self) -> bool {
-        self.in_use() + self.reserved() >= self.available() / 2
+        self.room_before(Pressure::Half) as u64 <= self.reserved()
     }
 
     /// Whether the limit is so far away that no flood reaches it within seconds.
@@ -226,13 +196,13 @@ impl Memory {
 
     /// Whether this many more bytes would bring the server close to being killed.
     pub(super) fn is_at_limit_with(&self, bytes: u64) -> bool {
-        self.percent(self.in_use() + bytes) >= LAST_PERCENT
+        self.percent(self.in_use() + bytes) >= Pressure::AtLimit.percent()
     }
 
     /// The byte that tells a peer how full memory is.
     pub(crate) fn report(&self) -> u8 {
         let now = Instant::now();
-        (self.peers).encode(Fullness::at_percent(self.write_percent(0)), now) | self.lag.encode(now)
+        (self.peers).encode(self.own_write_pressure(), now) | self.lag.encode(now)
     }
 
     /// Takes a peer's [`report`](Self::report).
@@ -248,18 +218,13 @@ impl Memory {
 
     /// The bytes left below a level of pressure. Without a limit, the host's memory counts.
     pub(super) fn room_before(&self, pressure: Pressure) -> usize {
-        let limit = self.available();
-        let percent = match pressure {
-            Pressure::Critical => CRITICAL_PERCENT,
-            _ => SHORT_PERCENT,
-        };
-        let room = (limit / 100 * percent).saturating_sub(self.in_use());
+        let room = (self.available() / 100 * pressure.percent()).saturating_sub(self.in_use());
         usize::try_from(room).unwrap_or(usize::MAX)
     }
 
     /// The bytes that the fullest other server is sure to have left, if it has the same limit.
     pub(super) fn peer_room(&self) -> usize {
-        let percent = 100 - self.peers.highest(Instant::now()).percents().end;
+        let percent = self.peers.free_percent(Instant::now());
         (self.available() / 100 * percent) as usize
     }
 
@@ -275,14 +240,14 @@ impl Memory {
         if self.write_pressure() > own {
             return Some("another server's or a witness's memory is short".into());
         }
-        if self.stored_percent() >= SHORT_PERCENT {
+        if self.stored_percent() >= Pressure::Short.percent() {
             return Some(format!(
                 "the groups' specs and configurations take {} of {} MiB in a snapshot",
                 self.stored_specs.load(Ordering::Relaxed) >> 20,
                 STORED_SPECS_BYTES_MAX >> 20
             ));
         }
-        let limit = self.limit().filter(|_| own > Pressure::None)?;
+        let limit = self.limit().filter(|_| own >= Pressure::Short)?;
         let reserved = match self.reserved() >> 20 {
             0 => String::new(),
             mib => format!(", and {mib} reserved for elections and the end of leases"),
@@ -315,7 +280,7 @@ impl<'a> WithinMemory<'a> {
     }
 
     pub(crate) fn is_exhausted(&self) -> bool {
-        self.memory.pressure() == Pressure::Exhausted
+        self.memory.pressure() >= Pressure::Exhausted
     }
 }
 

@@ -1,10 +1,9 @@
 //! Ends the streams of slow readers to free their memory (docs/guides/memory.md#answers).
 //!
-//! A stream shares its values with the key space, so no budget counts them. But after a compaction
-//! it may be their only holder. It cannot give them up itself, since it is polled only when its
-//! client reads.
+//! A stream shares its values, or a whole version, with the state, so no budget counts them. But
+//! after a compaction it may be their only holder. It cannot give them up itself, since it is
+//! polled only when its client reads.
 
-use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -16,6 +15,7 @@ use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame, SizeHint};
 
 use super::lock;
+use super::registry::{Registration, Registry};
 
 const LAG_MAX: Duration = Duration::from_secs(10);
 
@@ -68,27 +68,28 @@ struct Stream {
     body: Body,
     /// `None` once it was ended.
     reading: Option<Reading>,
+    _registration: Registration<Mutex<Self>>,
 }
 
 /// The bodies of all open streams.
 #[derive(Default)]
 pub(crate) struct SlowStreams {
-    open: Mutex<BTreeMap<u64, Arc<Mutex<Stream>>>>,
-    serial: AtomicU64,
+    open: Registry<Mutex<Stream>>,
     compacted: AtomicU64,
 }
 
 impl SlowStreams {
     pub(crate) fn track(self: &Arc<Self>, body: Body) -> Body {
         let reading = Some(Reading::new(Instant::now(), self.compacted.load(Relaxed)));
-        let stream = Arc::new(Mutex::new(Stream { body, reading }));
-        let (all, serial) = (Arc::clone(self), self.serial.fetch_add(1, Relaxed));
-        lock(&self.open).insert(serial, Arc::clone(&stream));
-        Body::new(Tracked {
-            all,
-            serial,
-            stream,
-        })
+        let stream = self.open.add(|registration| {
+            Mutex::new(Stream {
+                body,
+                reading,
+                _registration: registration,
+            })
+        });
+        let all = Arc::clone(self);
+        Body::new(Tracked { all, stream })
     }
 
     pub(super) fn note_compacted(&self, revision: u64) {
@@ -99,7 +100,7 @@ impl SlowStreams {
     /// again. Returns how many there were.
     pub(super) fn end(&self, now: Instant) -> usize {
         let compacted = self.compacted.load(Relaxed);
-        let open = Vec::from_iter(lock(&self.open).values().cloned());
+        let open = self.open.list();
         let take_body = |stream: Arc<Mutex<Stream>>| {
             // A stream that is being polled is not waiting for its client.
             let mut stream = stream.try_lock().ok()?;
@@ -114,14 +115,7 @@ impl SlowStreams {
 
 struct Tracked {
     all: Arc<SlowStreams>,
-    serial: u64,
     stream: Arc<Mutex<Stream>>,
-}
-
-impl Drop for Tracked {
-    fn drop(&mut self) {
-        lock(&self.all.open).remove(&self.serial);
-    }
 }
 
 impl HttpBody for Tracked {
@@ -191,6 +185,6 @@ mod tests {
         assert!(matches!(stalled.next().now_or_never(), Some(Some(Err(_)))));
         assert!(matches!(stalled.next().now_or_never(), Some(None)));
         drop((stalled, idle));
-        assert!(lock(&all.open).is_empty());
+        assert!(all.open.list().is_empty());
     }
 }

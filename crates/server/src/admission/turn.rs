@@ -1,5 +1,5 @@
-//! Lets long streams send in turns: watches that catch up, and ranges. Side by side, many would all
-//! miss their deadlines.
+//! Lets long streams send in turns: watches that catch up, ranges, and snapshots of groups. Side by
+//! side, many would all miss their deadlines.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -82,11 +82,16 @@ impl Turn {
             progress.piece_asked.notify_one();
             return progress.has_begun.load(Ordering::Acquire);
         }
+        self.line_up(Admission::may_catch_up);
+        false
+    }
+
+    fn line_up(&mut self, has_memory: fn(&Admission) -> bool) {
         let (admission, user) = (Arc::clone(&self.admission), self.user.clone());
         let (wake, progress) = (Arc::clone(&self.wake), Arc::<Progress>::default());
         let shared = Arc::clone(&progress);
         let task = tokio::spawn(ORIGIN.scope(self.origin, async move {
-            let _seat = admission.admit_catch_up(&user).await;
+            let _seat = admission.admit_catch_up(&user, has_memory).await;
             shared.has_begun.store(true, Ordering::Release);
             wake.notify_one();
             let idle = async {
@@ -98,7 +103,6 @@ impl Turn {
             let _ = timeout(TURN, idle).await;
         }));
         self.asked = Some((AbortOnDropHandle::new(task), progress));
-        false
     }
 }
 
@@ -117,5 +121,67 @@ impl Pace {
             self.0.wake.notified().await;
         }
         tokio::task::yield_now().await;
+    }
+}
+
+/// The turns of a watcher that gets snapshots. It waits only before it takes a version, since
+/// waiting later would keep that version in memory.
+pub(crate) struct SnapshotTurn(Turn);
+
+impl SnapshotTurn {
+    /// Call it while the stream's request is served.
+    pub(crate) fn new(admission: Arc<Admission>, user: Principal) -> Self {
+        Self(Turn::new(admission, user, Arc::default()))
+    }
+
+    /// Waits for a turn, and goes on without one after `wait_max`.
+    pub(crate) async fn begin(&mut self, wait_max: Duration) {
+        // An earlier turn may have left a notification.
+        self.0.wake = Arc::default();
+        // Watchers must learn of leaders while memory is short too. The port counts each piece.
+        self.0.line_up(|_| true);
+        if timeout(wait_max, self.0.wake.notified()).await.is_err() {
+            self.end();
+        }
+    }
+
+    /// Shows that the client keeps up, so that the turn lasts.
+    pub(crate) fn note_piece(&self) {
+        if let Some((_, progress)) = &self.0.asked {
+            progress.piece_asked.notify_one();
+        }
+    }
+
+    pub(crate) fn end(&mut self) {
+        self.0.give_up();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use quorate_replica::admission::{Class, Cost};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_snapshot_waits_for_a_seat_but_neither_for_ever_nor_for_memory() {
+        let (admission, user) = crate::admission::tests::start();
+        let admission = Arc::new(admission);
+        admission.shares[Class::CatchUps as usize].lock().capacity = 1;
+        admission.memory.note(850 << 20);
+        let seat = admission.admit(Class::CatchUps, &user, Cost::READ).await;
+        let mut turn = SnapshotTurn::new(Arc::clone(&admission), user.clone());
+        turn.begin(Duration::ZERO).await;
+        assert!(turn.0.asked.is_none());
+
+        let mut waiting = Box::pin(turn.begin(Duration::from_secs(60)));
+        while !admission.waits_to_catch_up(&user, None) {
+            assert!((&mut waiting).now_or_never().is_none());
+            tokio::task::yield_now().await;
+        }
+        drop(seat);
+        waiting.await;
+        assert!(turn.0.asked.is_some());
     }
 }

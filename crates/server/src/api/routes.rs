@@ -12,7 +12,6 @@ use quorate_wire::api::{ApiError, ApiStream, Caller, Freshness, RouteUpdate, Wat
 use tokio::sync::mpsc;
 
 use super::deltas::Delta;
-use super::pinned::Pinned;
 use super::pulled::pulled;
 use super::watch::OpenStream;
 use super::{ApiState, refusal};
@@ -79,7 +78,7 @@ async fn watch(
         elected.retain(|name| state.shard(name).is_some_and(|it| it.set == *set));
         known = state.revision();
         if !elected.is_empty() || is_idle {
-            send(sender, version, std::mem::take(&mut elected)).await?;
+            send(sender, version, std::mem::take(&mut elected)).await;
         } else {
             drop(version);
         }
@@ -103,11 +102,7 @@ async fn watch(
 }
 
 /// Sends an update in parts, each made when the watcher is ready for it.
-async fn send(
-    sender: &Sender,
-    mut version: Arc<Version>,
-    shards: BTreeSet<GroupName>,
-) -> Result<(), ApiError> {
+async fn send(sender: &Sender, version: Arc<Version>, shards: BTreeSet<GroupName>) {
     let (revision, mut part, mut bytes) = (version.state.revision(), Vec::new(), 0);
     for shard in shards {
         let Some(route) = version.state.route(&shard) else {
@@ -120,14 +115,12 @@ async fn send(
         part.push(route);
         if bytes >= PART_BYTES {
             let full = RouteUpdate::new(revision, std::mem::take(&mut part), false);
-            let pinned = Pinned::new(version);
             let _ = sender.send(Ok(full)).await;
-            (version, bytes) = (pinned.resume()?, 0);
+            bytes = 0;
         }
     }
     drop(version);
     let _ = sender
         .send(Ok(RouteUpdate::new(revision, part, true)))
         .await;
-    Ok(())
 }

@@ -9,10 +9,10 @@ use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, WatchGroups, 
 use tokio::sync::mpsc;
 
 use super::deltas::Delta;
-use super::pinned::Pinned;
 use super::pulled::pulled;
 use super::{ApiState, REACH_TIMEOUT, convert};
 use crate::access::StandingRight;
+use crate::admission::turn::SnapshotTurn;
 use crate::contact::{NO_LEADER_TIME, WATCH_LAG_MAX};
 use crate::metrics::Metrics;
 use crate::publish::{Batch, Version};
@@ -49,12 +49,13 @@ pub(super) async fn start(
         return Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100));
     }
     let prefix = Some(request.prefix.clone());
+    let turn = SnapshotTurn::new(Arc::clone(&api.calls.admission), caller.principal.clone());
     let mut right = StandingRight::new(caller.principal, Action::View, prefix);
     right.check(&api.publisher.version().state)?;
     Ok(pulled(|sender| async move {
         let _open = OpenStream::new(&api.metrics);
         let error = tokio::select! {
-            Err(error) = watch(&api, &request.prefix, &mut right, &sender) => error,
+            Err(error) = watch(&api, &request.prefix, &mut right, turn, &sender) => error,
             error = api.contact.lost() => error,
         };
         drop(sender.send(Err(error)).await);
@@ -86,12 +87,17 @@ async fn watch(
     api: &ApiState,
     prefix: &str,
     right: &mut StandingRight,
+    mut turn: SnapshotTurn,
     sender: &Sender,
 ) -> Result<std::convert::Infallible, ApiError> {
     loop {
+        if has_many_groups(api, prefix) {
+            turn.begin(SILENCE_MAX).await;
+        }
         let (version, mut place) = api.publisher.subscribe();
         right.check(&version.state)?;
-        let mut delivered = snapshot(version, prefix, sender).await?;
+        let mut delivered = snapshot(version, prefix, &turn, sender).await;
+        turn.end();
         let (mut told, mut told_at) = (delivered, Instant::now());
         let mut progress = tokio::time::interval(PROGRESS_INTERVAL);
         progress.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -141,11 +147,18 @@ async fn send_deltas(mut batch: Arc<Batch>, prefix: &str, sender: &Sender) -> Op
     Some(())
 }
 
+fn has_many_groups(api: &ApiState, prefix: &str) -> bool {
+    let version = api.publisher.version();
+    let mut groups = version.state.groups_after(prefix, None);
+    groups.nth(CHUNK_GROUPS).is_some()
+}
+
 async fn snapshot(
-    mut version: Arc<Version>,
+    version: Arc<Version>,
     prefix: &str,
+    turn: &SnapshotTurn,
     sender: &Sender,
-) -> Result<Revision, ApiError> {
+) -> Revision {
     let (revision, mut after) = (version.state.revision(), None);
     loop {
         let (mut chunk, mut bytes) = (Vec::new(), 0);
@@ -159,13 +172,12 @@ async fn snapshot(
         }
         let Some(last) = chunk.last() else { break };
         after = Some(last.name.clone());
-        let pinned = Pinned::new(version);
         send(sender, WatchItem::SnapshotChunk(chunk)).await;
-        version = pinned.resume()?;
+        turn.note_piece();
     }
     drop(version);
     send(sender, WatchItem::SnapshotEnd { revision }).await;
-    Ok(revision)
+    revision
 }
 
 #[cfg(test)]

@@ -1,0 +1,47 @@
+//! The one scale of how full a server's memory is (docs/guides/memory.md#what-is-refused-when).
+
+/// Each level includes the measures of those below it. Its value is the percentage of the memory
+/// limit at which it begins.
+///
+/// A server refuses its own clients before it asks its peers to do the same. So a flood of reads
+/// at one server stops no small writes at the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Pressure {
+    None = 0,
+    /// Slowly read streams are reset.
+    Half = 50,
+    /// Bulk work is refused. The rest is for snapshots, the kernel's buffers, and what other servers
+    /// have admitted.
+    Short = 65,
+    /// Peers refuse bulk writes too.
+    Tight = 72,
+    /// All that adds data is refused.
+    Critical = 80,
+    /// Watches and nodes' large requests are refused.
+    Exhausted = 87,
+    /// Nodes' requests are refused, and peers refuse all that adds data.
+    Full = 90,
+    /// Vital streams are refused. Only buffers can take a server here.
+    AtLimit = 93,
+}
+
+impl Pressure {
+    const HIGHEST_FIRST: [Self; 7] = [
+        Self::AtLimit,
+        Self::Full,
+        Self::Exhausted,
+        Self::Critical,
+        Self::Tight,
+        Self::Short,
+        Self::Half,
+    ];
+
+    pub(super) fn percent(self) -> u64 {
+        self as u64
+    }
+
+    pub(super) fn at_percent(percent: u64) -> Self {
+        let mut levels = Self::HIGHEST_FIRST.into_iter();
+        (levels.find(|it| percent >= it.percent())).unwrap_or(Self::None)
+    }
+}
