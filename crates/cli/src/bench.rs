@@ -58,6 +58,7 @@ Floods run only if named, and show what a lease and a quiet writer feel:
   flood-read@N    read 40,000 keys
   flood-watch@N   watch 40,000 old changes
   flood-list@N    list 1,000 groups, by the native API
+  flood-groups@N  watch 10,000 groups until their snapshot has arrived
 
 Examples:
   quorate bench put@1 put@128

@@ -31,6 +31,7 @@ pub(crate) enum Flood {
     Read,
     Watch,
     List,
+    Groups,
 }
 
 /// An operation that workers repeat.
@@ -45,7 +46,7 @@ pub(crate) enum Operation {
     Revoke,
 }
 
-const NAMES: [(&str, Work); 22] = [
+const NAMES: [(&str, Work); 23] = [
     ("put", Work::Repeat(Operation::Put)),
     ("range", Work::Repeat(Operation::Range)),
     ("serializable", Work::Repeat(Operation::Serializable)),
@@ -68,6 +69,7 @@ const NAMES: [(&str, Work); 22] = [
     ("flood-read", Work::Flood(Flood::Read)),
     ("flood-watch", Work::Flood(Flood::Watch)),
     ("flood-list", Work::Flood(Flood::List)),
+    ("flood-groups", Work::Flood(Flood::Groups)),
 ];
 
 impl Work {
@@ -81,7 +83,7 @@ impl Work {
                 | Self::Leave
                 | Self::LoseZone
                 | Self::Moves
-                | Self::Flood(Flood::List)
+                | Self::Flood(Flood::List | Flood::Groups)
         )
     }
 
@@ -91,7 +93,7 @@ impl Work {
             Self::Create | Self::Contend | Self::TakeOver | Self::Leave => (10_000, 1_000_000),
             Self::LoseZone => (1_000, 10_000),
             Self::Moves | Self::Flood(Flood::Small) => (10_000, 10_000),
-            Self::Flood(Flood::Large) => (500, 10_000),
+            Self::Flood(Flood::Large | Flood::Groups) => (500, 10_000),
             Self::Flood(Flood::Txn) => (200, 10_000),
             Self::Flood(Flood::Read) => (100, 10_000),
             Self::Flood(Flood::Watch) => (300, 10_000),

@@ -18,7 +18,6 @@ use super::outcome::{Outcome, Samples};
 use super::usage::Usage;
 
 const KEYS: usize = 40_000;
-const GROUPS: usize = 1_000;
 /// The most operations in one transaction.
 const BATCH: usize = 128;
 const LARGE_BYTES: usize = 200_000;
@@ -137,6 +136,38 @@ async fn watch_all(method: &Method, start_revision: i64) -> Result<(), Refused> 
     Ok(())
 }
 
+/// `WatchGroupsRequest`.
+#[derive(prost::Message)]
+struct WatchGroups {
+    #[prost(string, tag = "1")]
+    prefix: String,
+}
+
+/// `WatchItem`, without its groups.
+#[derive(prost::Message)]
+struct WatchItem {
+    #[prost(message, optional, tag = "2")]
+    snapshot_end: Option<()>,
+}
+
+/// Watches the groups until their snapshot has arrived.
+async fn watch_groups(method: &Method) -> Result<(), Refused> {
+    let prefix = groups::PREFIX.to_owned();
+    let mut down = method.answers(&WatchGroups { prefix }).await?;
+    while let Some(item) = down.next::<WatchItem>().await? {
+        if item.snapshot_end.is_some() {
+            return Ok(());
+        }
+    }
+    Err(Refused("the watch ended".into()))
+}
+
+/// Servers do not end a watch at its deadline.
+async fn within_deadline(watch: impl Future<Output = Result<(), Refused>>) -> Result<(), Refused> {
+    let ended = tokio::time::timeout(DEADLINE, watch).await;
+    ended.unwrap_or_else(|_| Err(Refused("the watch was too slow".into())))
+}
+
 impl Flood {
     fn method(self) -> &'static str {
         match self {
@@ -145,6 +176,15 @@ impl Flood {
             Self::Read => "etcdserverpb.KV/Range",
             Self::Watch => "etcdserverpb.Watch/Watch",
             Self::List => "quorate.v1.Quorate/ListGroups",
+            Self::Groups => "quorate.v1.Quorate/WatchGroups",
+        }
+    }
+
+    fn group_count(self) -> usize {
+        match self {
+            Self::List => 1_000,
+            Self::Groups => 10_000,
+            _ => 0,
         }
     }
 
@@ -167,10 +207,8 @@ impl Flood {
             Self::Large => method.call(&put(key, LARGE_BYTES)).await,
             Self::Small => method.call(&put(key, size)).await,
             Self::Read => method.call(&all_keys()).await,
-            Self::Watch => {
-                let watching = tokio::time::timeout(DEADLINE, watch_all(method, load.filled_from));
-                (watching.await).unwrap_or_else(|_| Err(Refused("the watch was too slow".into())))
-            }
+            Self::Watch => within_deadline(watch_all(method, load.filled_from)).await,
+            Self::Groups => within_deadline(watch_groups(method)).await,
             Self::List => {
                 let prefix = groups::PREFIX.to_owned();
                 method.call(&ListGroups { prefix }).await
@@ -319,7 +357,7 @@ pub(super) async fn measure(
         settings: Settings { time, ..settings },
         filled_from: filled_from.unwrap_or(1),
     };
-    let listed = groups::names(0..if flood == Flood::List { GROUPS } else { 0 });
+    let listed = groups::names(0..flood.group_count());
     let client = groups::connect(endpoints)?;
     if !listed.is_empty() {
         groups::create(&client, &listed).await?;

@@ -167,6 +167,13 @@ impl Method {
         up.send_data(framed(first), false)?;
         Ok((Up(up), Down::new(answer).await?))
     }
+
+    /// Sends one request that has a stream of answers.
+    pub(super) async fn answers(&self, request: &impl Message) -> Result<Down, Refused> {
+        let (answer, mut up) = self.begin().await?;
+        up.send_data(framed(request), true)?;
+        Down::new(answer).await
+    }
 }
 
 /// The sending half of a stream. Dropping it resets the stream.
