@@ -112,6 +112,20 @@ impl Share {
         lock(&self.queue)
     }
 
+    /// The seat for capacity that the queue has granted.
+    fn seat(self: &Arc<Self>, cost: Cost) -> Seat {
+        Seat {
+            share: Arc::clone(self),
+            cost,
+            since: Instant::now(),
+        }
+    }
+
+    /// `None` if the request has to wait.
+    fn try_seat(self: &Arc<Self>, cost: Cost) -> Option<Seat> {
+        self.lock().try_take(cost).then(|| self.seat(cost))
+    }
+
     /// Admits what fits.
     fn dispatch(&self, queue: &mut FairQueue<oneshot::Sender<()>>) {
         while let Some(waker) = queue.pop() {
@@ -274,9 +288,15 @@ impl Admission {
             false => Ok(()),
         };
         check_room()?;
-        let seat = self.admit(class, user, cost).await?;
-        // Those ahead of it in the queue may have taken the room.
-        check_room()?;
+        let seat = match self.shares[class as usize].try_seat(cost) {
+            Some(seat) => seat,
+            None => {
+                // Boxed, or the future of every write would be larger.
+                let seat = Box::pin(self.admit(class, user, cost)).await?;
+                // Those ahead of it in the queue may have taken the room.
+                check_room().map(|()| seat)?
+            }
+        };
         let is_flood = || lock(&self.shares[class as usize].strain).is_overloaded(clock::now());
         let is_paced = class == Class::BulkWrites && (cost.units > cost.bytes || is_flood());
         while is_paced
@@ -435,19 +455,14 @@ impl Admission {
 
     async fn admit(&self, class: Class, user: &Principal, cost: Cost) -> Result<Seat, Refusal> {
         let share = &self.shares[class as usize];
-        let seat = || Seat {
-            share: Arc::clone(share),
-            cost,
-            since: Instant::now(),
-        };
+        if let Some(seat) = share.try_seat(cost) {
+            return Ok(seat);
+        }
         let Origin {
             address, timeout, ..
         } = ORIGIN.try_get().unwrap_or_default();
         let mut waiting = {
             let mut queue = share.lock();
-            if queue.try_take(cost) {
-                return Ok(seat());
-            }
             let (user, (waker, admitted)) = (user.clone(), oneshot::channel());
             let ticket = queue.push(Flow { user, address }, cost, waker);
             // Dropping a waker refuses its request.
@@ -469,7 +484,7 @@ impl Admission {
             return Err(self.refuse(class));
         }
         lock(&share.strain).note(clock::now(), Some(waited));
-        Ok(seat())
+        Ok(share.seat(cost))
     }
 
     /// The callers with the most waiting requests, the heaviest first.

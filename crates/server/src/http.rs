@@ -5,6 +5,7 @@
 
 mod console;
 mod gzip;
+pub(crate) mod headers;
 mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
@@ -165,8 +166,7 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
 
 /// How long a gRPC caller waits.
 pub(crate) fn timeout_of(headers: &HeaderMap) -> Option<Duration> {
-    static GRPC_TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
-    quorate_wire::grpc_timeout(headers.get(&GRPC_TIMEOUT)?.to_str().ok()?)
+    quorate_wire::grpc_timeout(headers.get(&headers::GRPC_TIMEOUT)?.to_str().ok()?)
 }
 
 /// The task that serves clients. Dropping this abandons them without waiting.

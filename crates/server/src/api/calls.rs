@@ -137,7 +137,8 @@ impl Calls {
         // A waiting call must not keep an old version in memory.
         drop(version);
         let seat = match is_release {
-            true => self.admission.admit_release(&user, cost).await?,
+            // Boxed, or the future of every write would be larger.
+            true => Box::pin(self.admission.admit_release(&user, cost)).await?,
             false => self.admission.admit_write(&user, cost).await?,
         };
         // A list's capacity can be twice its content, and its items larger than their encoding.

@@ -16,6 +16,7 @@ use tonic::Status;
 use super::{Caller, Etcd, MESSAGE_BYTES_MAX, errors};
 pub(super) use crate::admission::LARGE_BYTES;
 use crate::admission::{Counted, Seat, answer_copies};
+use crate::http::headers::GRPC_STATUS;
 
 /// Marks an answer as large, and holds its read's seat until it is encoded.
 #[derive(Clone)]
@@ -130,7 +131,7 @@ const TOO_LONG: &str = "Error, decoded message length too large: found ";
 /// `OUT_OF_RANGE`.
 fn rename(headers: &mut HeaderMap) {
     // Skip the text of answers that have another code.
-    if headers.get("grpc-status").is_none_or(|code| code != "11") {
+    if headers.get(&GRPC_STATUS).is_none_or(|code| code != "11") {
         return;
     }
     let Some(status) = Status::from_header_map(headers) else {

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::header::AUTHORIZATION;
 use axum::http::{self, Extensions, HeaderMap};
 use quorate_coord::Command;
 use quorate_coord::kv::{AuthError, AuthStore, KvCaller, ROOT};
@@ -17,11 +18,8 @@ use super::token::Shown;
 use super::{Etcd, errors};
 use crate::admission::sharer;
 use crate::api::ApiState;
+use crate::http::headers::{MIN_REVISION, OWNERLESS, TOKEN};
 
-/// Metadata field: a read waits until this server has this key-value revision.
-const MIN_REVISION: &str = "quorate-min-revision";
-/// Metadata field: the caller does not become the owner of the leases that it grants or renews.
-const OWNERLESS: &str = "quorate-ownerless-leases";
 /// How long a call waits for this server to have applied what its token needs.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -43,16 +41,14 @@ impl Credential {
         let noted = extensions.get().cloned();
         match noted.or_else(|| Self::shown(headers)) {
             Some(credential) => credential,
-            None if *principal == crate::tls::anonymous() => Self::Nothing,
+            None if principal.as_str() == quorate_coord::ANONYMOUS => Self::Nothing,
             None => Self::Certificate(principal.to_string()),
         }
     }
 
     /// The token in a call's metadata.
     fn shown(headers: &HeaderMap) -> Option<Self> {
-        let text = headers
-            .get("token")
-            .or_else(|| headers.get("authorization"))?;
+        let text = headers.get(&TOKEN).or_else(|| headers.get(AUTHORIZATION))?;
         let text = text.to_str().unwrap_or_default();
         let text = text.strip_prefix("Bearer ").unwrap_or(text);
         let shown = Shown::parse(text);
@@ -150,8 +146,8 @@ impl Etcd {
     /// # Errors
     /// `UNAUTHENTICATED`: the token is not valid; `INVALID_ARGUMENT`: a malformed minimum revision.
     pub(crate) fn caller<T>(&self, request: &Request<T>) -> Result<Caller, Status> {
-        let metadata = request.metadata();
-        let min_revision = match metadata.get(MIN_REVISION) {
+        let headers: &HeaderMap = request.metadata().as_ref();
+        let min_revision = match headers.get(&MIN_REVISION) {
             None => 0,
             Some(text) => text
                 .to_str()
@@ -163,11 +159,11 @@ impl Etcd {
         };
         let principal = request.extensions().get::<Principal>().cloned();
         let principal = principal.unwrap_or_else(crate::tls::anonymous);
-        let credential = Credential::of(metadata.as_ref(), request.extensions(), &principal);
+        let credential = Credential::of(headers, request.extensions(), &principal);
         let version = self.api.publisher.version();
         let user = credential.user(version.state.auth());
         Ok(Caller {
-            has_ownerless_leases: request.metadata().contains_key(OWNERLESS),
+            has_ownerless_leases: headers.contains_key(&OWNERLESS),
             principal,
             user: user.map_err(|error| errors::of_auth(&error))?,
             min_revision,
@@ -190,7 +186,7 @@ pub(super) fn replace(command: &mut Command, user: Option<KvCaller>) {
 
 /// Whether a call shows a token, valid or not.
 pub(crate) fn shows_token(headers: &HeaderMap) -> bool {
-    headers.contains_key("token") || headers.contains_key("authorization")
+    headers.contains_key(&TOKEN) || headers.contains_key(AUTHORIZATION)
 }
 
 /// The user that a call's token names; `None` if authentication is off.

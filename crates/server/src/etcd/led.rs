@@ -14,11 +14,12 @@ use tonic::Status;
 
 use super::errors;
 use crate::api::ApiState;
+use crate::http::headers::HAS_LEADER;
 
 /// Whether the metadata field `hasleader` asks for a leader.
 pub(super) fn is_required(headers: &HeaderMap) -> bool {
     headers
-        .get("hasleader")
+        .get(&HAS_LEADER)
         .is_some_and(|value| value == "true")
 }
 

@@ -75,8 +75,10 @@ impl Etcd {
             Some(op) => check_rights(&self.api.publisher.version().state, caller, op)?,
             None => self.check_known(caller)?,
         }
+        // Boxed, or the future of every write would be larger.
+        let raising = Box::pin(self.raise_no_space(found));
         // The call is refused even if raising the alarm takes too long.
-        let _ = tokio::time::timeout(REACH_TIMEOUT, self.raise_no_space(found)).await;
+        let _ = tokio::time::timeout(REACH_TIMEOUT, raising).await;
         Err(errors::of_kv(&KvError::NoSpace { found }))
     }
 

@@ -14,9 +14,10 @@ use tonic::Status;
 
 use super::request_size::PREFIX_BYTES;
 use crate::etcd::of_refused_stream;
+use crate::http::headers::GRPC_ENCODING;
 
 pub(super) fn is_used(headers: &HeaderMap) -> bool {
-    headers.get("grpc-encoding").is_some_and(|it| it == "gzip")
+    headers.get(&GRPC_ENCODING).is_some_and(|it| it == "gzip")
 }
 
 /// The same messages, none of them compressed. `check` gets the size of each, and may end them.

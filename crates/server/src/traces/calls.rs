@@ -17,6 +17,7 @@ use quorate_replica::Replica;
 use quorate_types::{LogIndex, Revision, TraceId};
 
 use super::{Span, Traces};
+use crate::http::headers::TRACE_PARENT;
 use crate::publish::Publisher;
 use crate::server::CALL_TIMEOUT;
 
@@ -219,7 +220,7 @@ impl Traces {
     ) -> Option<TracedCall> {
         let parent = request
             .headers()
-            .get("traceparent")
+            .get(&TRACE_PARENT)
             .and_then(|it| parse_parent(it.to_str().ok()?));
         let span = match parent {
             Some((parent, _)) => self.child(parent),

@@ -1,0 +1,14 @@
+//! The headers that are looked up in every call. A name given as text would be parsed each time.
+
+use axum::http::HeaderName;
+
+pub(crate) static GRPC_ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+pub(crate) static GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
+pub(crate) static GRPC_TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
+pub(crate) static HAS_LEADER: HeaderName = HeaderName::from_static("hasleader");
+pub(crate) static TOKEN: HeaderName = HeaderName::from_static("token");
+pub(crate) static TRACE_PARENT: HeaderName = HeaderName::from_static("traceparent");
+/// A read waits until this server has this key-value revision.
+pub(crate) static MIN_REVISION: HeaderName = HeaderName::from_static("quorate-min-revision");
+/// The caller does not become the owner of the leases that it grants or renews.
+pub(crate) static OWNERLESS: HeaderName = HeaderName::from_static("quorate-ownerless-leases");
