@@ -4,7 +4,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, Waker};
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, Response};
@@ -219,12 +219,13 @@ impl Meter {
             first: None,
             _call: call,
             paced: Paced::new(Arc::clone(&self.lane)),
-            needs_turn: false,
             meter: self,
             body,
             kind,
             is_grpc,
         };
+        // A short answer is sent in its handler's turn.
+        download.paced.extend_turn();
         if matches!(kind, Kind::Read | Kind::Scrape | Kind::Vital) {
             download.encode_first();
         }
@@ -254,8 +255,6 @@ struct Download {
     kind: Kind,
     is_grpc: bool,
     paced: Paced,
-    /// A short answer is sent in its handler's turn.
-    needs_turn: bool,
 }
 
 /// A piece of an answer, which counts as unsent until the connection drops it.
@@ -279,7 +278,7 @@ impl Download {
         let mut cx = Context::from_waker(Waker::noop());
         match Pin::new(&mut *self).poll_frame(&mut cx) {
             Poll::Ready(Some(first)) => self.first = Some(first),
-            Poll::Ready(None) | Poll::Pending => self.needs_turn = false,
+            Poll::Ready(None) | Poll::Pending => self.paced.extend_turn(),
         }
     }
 
@@ -312,16 +311,18 @@ impl HttpBody for Download {
         if let Some(first) = this.first.take() {
             return Poll::Ready(Some(first));
         }
-        if std::mem::replace(&mut this.needs_turn, true) {
-            ready!(this.paced.poll_turn(cx));
-        }
-        let frame = match this.paced.timed(|| Pin::new(&mut this.body).poll_frame(cx)) {
+        let frame = match this
+            .paced
+            .poll_work(cx, |cx| Pin::new(&mut this.body).poll_frame(cx))
+        {
             Poll::Ready(Some(Ok(frame))) => frame,
             other => return other,
         };
         let size = frame.data_ref().map_or(0, Bytes::len);
         if size < COUNTED_BYTES {
-            this.needs_turn = this.kind == Kind::Stream && !this.is_grpc;
+            if this.kind != Kind::Stream || this.is_grpc {
+                this.paced.extend_turn();
+            }
             return Poll::Ready(Some(Ok(frame)));
         }
         Poll::Ready(Some(match this.meter.check_answer(this.kind, size) {

@@ -7,12 +7,13 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, Wake, Waker, ready};
 use std::time::{Duration, Instant};
 
+use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 
 /// The time slice of each thread.
@@ -175,6 +176,21 @@ pub(super) struct Lane {
     next_start: Arc<AtomicU64>,
 }
 
+/// Tells whether paced work was woken, or only its task was polled. HTTP/1 polls twice for each
+/// wake-up, so idle work would line up again after every turn, and keep the pacer congested.
+#[derive(Default)]
+struct WorkWaker {
+    is_woken: AtomicBool,
+    task: AtomicWaker,
+}
+
+impl Wake for WorkWaker {
+    fn wake(self: Arc<Self>) {
+        self.is_woken.store(true, SeqCst);
+        self.task.wake();
+    }
+}
+
 /// One task of a lane.
 pub(super) struct Paced {
     lane: Arc<Lane>,
@@ -185,6 +201,8 @@ pub(super) struct Paced {
     has_waited: bool,
     /// It has a turn that it has not used.
     has_turn: bool,
+    /// Set while work is pending whose last poll had to wait for its turn.
+    work_waker: Option<Arc<WorkWaker>>,
 }
 
 impl Paced {
@@ -195,11 +213,11 @@ impl Paced {
             is_urgent: false,
             has_waited: false,
             has_turn: false,
+            work_waker: None,
         }
     }
 
-    /// Ready once the task may work. Follow it by [`timed`](Self::timed) or
-    /// [`charge`](Self::charge).
+    /// Ready once the task may work. Follow it by [`charge`](Self::charge).
     pub(super) fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
         if std::mem::take(&mut self.has_turn) {
             return Poll::Ready(());
@@ -227,6 +245,36 @@ impl Paced {
             pacer.congestion.notify_one();
         }
         Poll::Pending
+    }
+
+    /// Lets the next poll go on without waiting.
+    pub(super) fn extend_turn(&mut self) {
+        self.has_turn = true;
+    }
+
+    /// Polls `work` in this task's turn. Work that cannot make progress takes no turn.
+    pub(super) fn poll_work<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        work: impl FnOnce(&mut Context<'_>) -> Poll<T>,
+    ) -> Poll<T> {
+        if let Some(work_waker) = &self.work_waker {
+            work_waker.task.register(cx.waker());
+            if !work_waker.is_woken.load(SeqCst) {
+                return Poll::Pending;
+            }
+            self.work_waker = None;
+        }
+        ready!(self.poll_turn(cx));
+        if !self.has_waited {
+            return self.timed(|| work(cx));
+        }
+        let work_waker = Arc::<WorkWaker>::default();
+        work_waker.task.register(cx.waker());
+        let waker = Waker::from(Arc::clone(&work_waker));
+        let polled = self.timed(|| work(&mut Context::from_waker(&waker)));
+        self.work_waker = polled.is_pending().then_some(work_waker);
+        polled
     }
 
     /// Waits for a turn, and leaves it to [`run`](Self::run). `meanwhile` may end the wait.
@@ -267,7 +315,7 @@ impl Paced {
         }
     }
 
-    pub(super) fn timed<T>(&self, work: impl FnOnce() -> T) -> T {
+    fn timed<T>(&self, work: impl FnOnce() -> T) -> T {
         let began = Instant::now();
         let done = work();
         self.charge(began.elapsed());
@@ -294,11 +342,11 @@ impl<F: Future + Send> Future for Running<F> {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let Self { paced, work } = self.get_mut();
-        ready!(paced.poll_turn(cx));
+        let pending = work.as_mut().expect("a finished future is not polled");
+        let polled = paced.poll_work(cx, |cx| pending.as_mut().poll(cx));
         // It may hold a seat, which a flood of new calls must not keep taken.
         paced.is_urgent = true;
-        let pending = work.as_mut().expect("a finished future is not polled");
-        let output = ready!(paced.timed(|| pending.as_mut().poll(cx)));
+        let output = ready!(polled);
         *work = None;
         Poll::Ready(output)
     }
@@ -343,6 +391,26 @@ mod tests {
             assert_eq!(flood.join_all().await.into_iter().max(), Some(200));
         });
         flooding.await.unwrap();
+    }
+
+    #[test]
+    fn idle_work_lines_up_only_when_it_is_woken() {
+        let pacer = Pacer::new(1);
+        let (sender, receiver) = tokio::sync::oneshot::channel();
+        let mut running = Paced::new(pacer.lane()).run(receiver);
+        let mut poll_twice = || (0..2).find_map(|_| (&mut running).now_or_never());
+        let give_turns = || {
+            pacer.spent_us.store(0, Relaxed);
+            let count = pacer.next_batch().len();
+            pacer.is_congested.store(true, Relaxed);
+            count
+        };
+        give_turns();
+        assert_eq!((poll_twice(), give_turns()), (None, 1));
+        assert_eq!((poll_twice(), give_turns()), (None, 0));
+        sender.send(7).unwrap();
+        assert_eq!((poll_twice(), give_turns()), (None, 1));
+        assert_eq!(poll_twice(), Some(Ok(7)));
     }
 
     #[tokio::test]
