@@ -290,6 +290,6 @@ pub(crate) fn routes(etcd: &Etcd, gate: Gate) -> Router {
         .into_axum_router()
         .reset_fallback()
         .layer(axum::middleware::from_fn_with_state(gate, gate::pass));
-    let json = gateway::routes(&grpc);
+    let json = gateway::routes(&grpc, &etcd.api.calls.admission);
     grpc.merge(json)
 }

@@ -501,3 +501,32 @@ async fn an_unread_watch_does_not_keep_compacted_values() {
     // The code on which etcd's clients resume.
     assert_eq!(reset, Some(h2::Reason::INTERNAL_ERROR));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn observers_at_the_gateway_do_not_all_copy_a_new_value_at_once() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let observe = |_| {
+        let mut socket = TcpStream::connect(&limited.address).unwrap();
+        let head = "POST /v3/election/observe HTTP/1.1\r\nhost: q\r\ncontent-length: 15\r\n\r\n";
+        write!(socket, r#"{head}{{"name":"Zg=="}}"#).unwrap();
+        let mut status = [0; 12];
+        socket.read_exact(&mut status).unwrap();
+        assert_eq!(&status, b"HTTP/1.1 200");
+        socket
+    };
+    let observers = Vec::from_iter((0..LIMIT_MIB).map(observe));
+    let kv = limited.client.kv();
+    kv.put("f/1", vec![0; VALUE_BYTES]).await.unwrap();
+    // Each gets its value, or is closed.
+    let read = |mut socket: TcpStream| {
+        socket
+            .set_read_timeout(Some(Duration::from_secs(120)))
+            .unwrap();
+        tokio::task::spawn_blocking(move || socket.read_exact(&mut [0; 1_000]).is_ok())
+    };
+    let served = join_all(observers.into_iter().map(read)).await;
+    assert!(served.into_iter().any(Result::unwrap));
+    limited.assert_within_limit();
+}

@@ -1,16 +1,21 @@
 //! Lets long streams send in turns: watches that catch up, ranges, and snapshots of groups. Side by
 //! side, many would all miss their deadlines.
+//!
+//! A stream is polled only while its client reads. So it never waits for a seat or holds one itself:
+//! a task does that for it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use quorate_replica::Refusal;
 use quorate_types::Principal;
 use tokio::sync::Notify;
+use tokio::task::JoinError;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Admission, ORIGIN, Origin, Seat};
+use super::{Admission, ORIGIN, Origin};
 
 const TURN: Duration = Duration::from_secs(2);
 /// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
@@ -19,12 +24,50 @@ const ASSUMED_TIMEOUT: Duration = Duration::from_secs(1);
 /// A turn ends early if no piece was asked for in this time: its client reads slowly.
 const IDLE_MAX: Duration = Duration::from_millis(100);
 
+/// Runs a stream's long read on a blocking thread, once it is admitted as a range read.
+pub(crate) async fn read_aside<T: Send + 'static>(
+    admission: Arc<Admission>,
+    user: Principal,
+    origin: Origin,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refusal> {
+    let seat = ORIGIN.scope(origin, async move { admission.admit_read(&user).await });
+    run_admitted(seat, work).await
+}
+
+/// Waits for a permit, and holds it while `work` runs on a blocking thread. Both go on if the
+/// returned future is no longer polled.
+pub(crate) async fn run_admitted<P: Send + 'static, T: Send + 'static, E: Send + 'static>(
+    permit: impl Future<Output = Result<P, E>> + Send + 'static,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, E> {
+    let task = tokio::spawn(async move {
+        let permit = permit.await?;
+        let working = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            work()
+        });
+        Ok(join(working).await)
+    });
+    join(AbortOnDropHandle::new(task)).await
+}
+
+async fn join<T>(task: impl Future<Output = Result<T, JoinError>>) -> T {
+    match task.await {
+        Ok(output) => output,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The server stops.
+        Err(_) => std::future::pending().await,
+    }
+}
+
 /// One stream's right to read old changes.
 pub(crate) struct Turn {
     admission: Arc<Admission>,
     user: Principal,
     origin: Origin,
     wake: Arc<Notify>,
+    has_memory: fn(&Admission) -> bool,
     /// Whether the stream has had the one piece that needs no turn.
     is_behind: bool,
     /// The task that acquires and holds this stream's seat.
@@ -48,8 +91,18 @@ impl Turn {
                 ..ORIGIN.try_get().unwrap_or_default()
             },
             wake,
+            has_memory: Admission::may_catch_up,
             is_behind: false,
             asked: None,
+        }
+    }
+
+    /// For a stream that holds all that it has yet to send. Only sending frees that, so it must not
+    /// wait for memory. The port counts each piece.
+    fn for_sending(admission: Arc<Admission>, user: Principal) -> Self {
+        Self {
+            has_memory: |_| true,
+            ..Self::new(admission, user, Arc::default())
         }
     }
 
@@ -58,16 +111,24 @@ impl Turn {
         (self.is_behind, self.asked) = (false, None);
     }
 
-    /// Waits for a seat to read a large revision. After a refusal it pauses, and returns `None`.
-    pub(crate) async fn admit_large(&self) -> Option<Seat> {
-        let seat = ORIGIN
-            .scope(self.origin, self.admission.admit_read(&self.user))
-            .await;
-        let seat = seat.ok().filter(|_| self.admission.may_catch_up());
-        if seat.is_none() {
+    /// Reads a large revision. After a refusal it pauses, and returns `None`.
+    pub(crate) async fn read_large<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let admission = Arc::clone(&self.admission);
+        let work = move || admission.may_catch_up().then(work);
+        let read = read_aside(
+            Arc::clone(&self.admission),
+            self.user.clone(),
+            self.origin,
+            work,
+        );
+        let read = read.await.ok().flatten();
+        if read.is_none() {
             tokio::time::sleep(IDLE_MAX).await;
         }
-        seat
+        read
     }
 
     /// Whether the stream may scan a piece. If not, it is in line.
@@ -82,14 +143,14 @@ impl Turn {
             progress.piece_asked.notify_one();
             return progress.has_begun.load(Ordering::Acquire);
         }
-        self.line_up(Admission::may_catch_up);
+        self.line_up();
         false
     }
 
-    fn line_up(&mut self, has_memory: fn(&Admission) -> bool) {
+    fn line_up(&mut self) {
         let (admission, user) = (Arc::clone(&self.admission), self.user.clone());
         let (wake, progress) = (Arc::clone(&self.wake), Arc::<Progress>::default());
-        let shared = Arc::clone(&progress);
+        let (shared, has_memory) = (Arc::clone(&progress), self.has_memory);
         let task = tokio::spawn(ORIGIN.scope(self.origin, async move {
             let _seat = admission.admit_catch_up(&user, has_memory).await;
             shared.has_begun.store(true, Ordering::Release);
@@ -112,7 +173,7 @@ pub(crate) struct Pace(Turn);
 impl Pace {
     /// Call it while the stream's request is served.
     pub(crate) fn new(admission: Arc<Admission>, user: Principal) -> Self {
-        Self(Turn::new(admission, user, Arc::default()))
+        Self(Turn::for_sending(admission, user))
     }
 
     /// Waits until the stream may send a piece.
@@ -131,15 +192,14 @@ pub(crate) struct SnapshotTurn(Turn);
 impl SnapshotTurn {
     /// Call it while the stream's request is served.
     pub(crate) fn new(admission: Arc<Admission>, user: Principal) -> Self {
-        Self(Turn::new(admission, user, Arc::default()))
+        Self(Turn::for_sending(admission, user))
     }
 
     /// Waits for a turn, and goes on without one after `wait_max`.
     pub(crate) async fn begin(&mut self, wait_max: Duration) {
         // An earlier turn may have left a notification.
         self.0.wake = Arc::default();
-        // Watchers must learn of leaders while memory is short too. The port counts each piece.
-        self.0.line_up(|_| true);
+        self.0.line_up();
         if timeout(wait_max, self.0.wake.notified()).await.is_err() {
             self.end();
         }
@@ -163,6 +223,40 @@ mod tests {
     use quorate_replica::admission::{Class, Cost};
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_stream_that_is_no_longer_polled_keeps_no_seat() {
+        let (admission, user) = crate::admission::tests::start();
+        let admission = Arc::new(admission);
+        let seat = admission.admit_read(&user).await;
+        let mut unread = Box::pin(read_aside(
+            Arc::clone(&admission),
+            user.clone(),
+            Origin::default(),
+            || 7,
+        ));
+        assert!((&mut unread).now_or_never().is_none());
+        while admission.heaviest().is_empty() {
+            tokio::task::yield_now().await;
+        }
+        drop(seat);
+        assert!(admission.admit_read(&user).await.is_ok());
+        assert_eq!(unread.await, Ok(7));
+    }
+
+    #[tokio::test]
+    async fn a_range_is_sent_although_it_has_made_memory_short() {
+        let (admission, user) = crate::admission::tests::start();
+        admission.memory.note(850 << 20);
+        let mut pace = Pace::new(Arc::new(admission), user);
+        for _ in 0..3 {
+            assert!(
+                timeout(Duration::from_secs(60), pace.next_piece())
+                    .await
+                    .is_ok()
+            );
+        }
+    }
 
     #[tokio::test]
     async fn a_snapshot_waits_for_a_seat_but_neither_for_ever_nor_for_memory() {

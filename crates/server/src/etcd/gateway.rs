@@ -32,6 +32,8 @@ mod websocket;
 
 use super::answers::Large;
 use super::watch::Mailbox;
+use crate::admission::Admission;
+use crate::admission::turn::run_admitted;
 use body::{Trouble, Values};
 use codec::Raw;
 
@@ -130,15 +132,16 @@ struct Method {
     gives_stream: bool,
     /// Whether the service still answers after the caller's last message. Only watches do.
     outlives_input: bool,
+    admission: Arc<Admission>,
 }
 
 /// The gateway's routes, in front of the gRPC services of `grpc`.
-pub(super) fn routes(grpc: &Router) -> Router {
+pub(super) fn routes(grpc: &Router, admission: &Arc<Admission>) -> Router {
     let pool = DescriptorPool::decode(quorate_wire::etcd::FILE_DESCRIPTOR_SET)
         .expect("it was compiled into this program");
     let mut router = Router::new();
     for (path, service, name) in PATHS {
-        let method = Arc::new(method(&pool, service, name));
+        let method = Arc::new(method(&pool, service, name, admission));
         for prefix in PREFIXES {
             let (grpc, method) = (grpc.clone(), Arc::clone(&method));
             let takes_stream = method.takes_stream;
@@ -153,7 +156,7 @@ pub(super) fn routes(grpc: &Router) -> Router {
     router
 }
 
-fn method(pool: &DescriptorPool, service: &str, name: &str) -> Method {
+fn method(pool: &DescriptorPool, service: &str, name: &str, admission: &Arc<Admission>) -> Method {
     let found = pool
         .get_service_by_name(service)
         .and_then(|service| service.methods().find(|method| method.name() == name))
@@ -165,6 +168,7 @@ fn method(pool: &DescriptorPool, service: &str, name: &str) -> Method {
         takes_stream: found.is_client_streaming(),
         gives_stream: found.is_server_streaming(),
         outlives_input: name == "Watch",
+        admission: Arc::clone(admission),
     }
 }
 
@@ -325,17 +329,18 @@ async fn transcode(
     large: Option<Large>,
 ) -> Result<String, Status> {
     let transcoded = if large.is_some() || message.len() > LARGE_BYTES {
-        let method = Arc::clone(method);
-        let turn = match large {
-            Some(_) => None,
-            None => CONVERSIONS.acquire().await.ok(),
+        // The message, and its text.
+        let _unsent = (large.is_none()).then(|| method.admission.unsent(3 * message.len()));
+        let permit = async move {
+            let turn = match large {
+                Some(_) => None,
+                None => CONVERSIONS.acquire().await.ok(),
+            };
+            Ok::<_, Infallible>((large, turn))
         };
-        tokio::task::spawn_blocking(move || {
-            let _held = (large, turn);
-            json::transcode(message, &method.output)
-        })
-        .await
-        .expect("writing JSON does not panic, and is not cancelled")
+        let method = Arc::clone(method);
+        let Ok(text) = run_admitted(permit, move || json::transcode(message, &method.output)).await;
+        text
     } else {
         json::transcode(message, &method.output)
     };

@@ -23,7 +23,7 @@ pub(super) const MANY_KEYS: usize = 500;
 /// A range of at most this many keys is read without admission, like the queue of a lock.
 const FEW_KEYS: usize = 16;
 /// Bytes of keys and values in one part of a stream.
-const PART_BYTES: usize = 256 * 1024;
+const PART_BYTES: usize = 64 * 1024;
 
 impl Etcd {
     /// Puts an operation through the log; returns the revision after it, and its reply.
@@ -149,17 +149,22 @@ impl Kv for Etcd {
                 let reply = reply.map_err(|e| errors::of_kv(&e))?;
                 // The values are shared with the key space until their part is due.
                 let bytes = size_of_val(reply.kvs.as_slice());
-                Ok((parts(reply, header), bytes))
+                Ok(((parts(reply, header), bytes), bytes))
             },
         );
-        let parts = read.await?.into_inner();
+        let (parts, bytes) = read.await?.into_inner();
         let admission = Arc::clone(&self.api.calls.admission);
+        // The list of keys takes its memory until the stream ends.
+        let unsent = admission.unsent(bytes);
         let pace = Pace::new(admission, caller.sharer());
-        let parts = futures_util::stream::unfold((parts, pace), async |(mut parts, mut pace)| {
-            let part = parts.next()?;
-            pace.next_piece().await;
-            Some((Ok(part), (parts, pace)))
-        });
+        let parts = futures_util::stream::unfold(
+            (parts, pace, unsent),
+            async |(mut parts, mut pace, unsent)| {
+                let part = parts.next()?;
+                pace.next_piece().await;
+                Some((Ok(part), (parts, pace, unsent)))
+            },
+        );
         Ok(Response::new(Box::pin(parts)))
     }
 

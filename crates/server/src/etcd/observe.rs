@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_coord::kv::{Blob, KeyValue, KvChange, KvError, KvOp, KvStore, Range};
 use quorate_types::Principal;
@@ -12,9 +13,14 @@ use super::kv::MANY_KEYS;
 use super::line::below;
 use super::waiting::Follow;
 use super::{Caller, Etcd, convert, errors};
+use crate::admission::turn::read_aside;
+use crate::admission::{COUNTED_BYTES, Origin};
 
 /// The candidates that each observer remembers. Thousands may observe, and as many stand.
 const CANDIDATES_MAX: usize = 32;
+/// The leaders that each observer queues. It reads further ones from the history later.
+const UNTOLD_MAX: usize = 256;
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct Observer {
     etcd: Etcd,
@@ -45,14 +51,26 @@ impl Observer {
     pub(super) async fn next(&mut self) -> Result<election::LeaderResponse, Status> {
         loop {
             if let Some((revision, leader)) = self.leaders.tell.pop_front() {
+                // All observers copy the value at once, so they wait while unsent copies fill memory.
+                let bytes = convert::size_bytes(&leader).min(COUNTED_BYTES);
+                while self.etcd.api.calls.admission.check_answer(bytes).is_err() {
+                    tokio::time::sleep(RETRY_INTERVAL).await;
+                }
                 return Ok(election::LeaderResponse {
                     header: Some(self.etcd.header(revision)),
                     kv: Some(convert::key_value(&leader)),
                 });
             }
+            self.leaders.tell.shrink_to(1);
+            if self.leaders.is_behind {
+                self.follow = None;
+            }
             match &mut self.follow {
                 Some(follow) => match follow.next().await {
                     Some(changes) => {
+                        // Nothing earlier was missed, so a catch-up needs no older history.
+                        let first = changes.first().map_or(0, KvChange::mod_revision);
+                        self.leaders.next = self.leaders.next.max(first);
                         let count = changes.len();
                         self.update(count, move |it, store| it.take(changes.iter(), store))
                             .await?;
@@ -86,14 +104,18 @@ impl Observer {
             let done = work(&mut self.leaders, api.publisher.version().state.kv());
             return done.map_err(|error| errors::of_kv(&error));
         }
-        let seat = api.calls.admission.admit_read(&self.user).await;
-        let seat = seat.map_err(errors::of_refusal)?;
-        let (version, mut leaders) = (api.publisher.version(), self.leaders.clone());
-        let updated = self.etcd.build_aside(Some(seat), move || {
-            work(&mut leaders, version.state.kv()).map_err(|error| errors::of_kv(&error))?;
-            Ok((leaders, 0))
-        });
-        self.leaders = updated.await?.into_inner();
+        let (publisher, mut leaders) = (Arc::clone(&api.publisher), self.leaders.clone());
+        let update = move || work(&mut leaders, publisher.version().state.kv()).map(|()| leaders);
+        let admission = Arc::clone(&api.calls.admission);
+        let updated = read_aside(admission, self.user.clone(), Origin::default(), update).await;
+        match updated {
+            Ok(leaders) => self.leaders = leaders.map_err(|error| errors::of_kv(&error))?,
+            // Like a watch, an observer lines up again.
+            Err(_) => {
+                self.leaders.is_behind = true;
+                tokio::time::sleep(RETRY_INTERVAL).await;
+            }
+        }
         Ok(())
     }
 }
@@ -110,6 +132,8 @@ struct Leaders {
     candidates: BTreeMap<(u64, Blob), KeyValue>,
     has_more: bool,
     next: u64,
+    /// Whether changes were left unprocessed, so that it has to catch up.
+    is_behind: bool,
     told: Option<(Blob, u64)>,
     /// Leaders that are not reported yet, each with a revision at which it led.
     tell: VecDeque<(u64, KeyValue)>,
@@ -122,6 +146,7 @@ impl Leaders {
             candidates: BTreeMap::new(),
             has_more: true,
             next: store.revision() + 1,
+            is_behind: false,
             told: None,
             tell: VecDeque::new(),
         };
@@ -154,7 +179,7 @@ impl Leaders {
         Ok(())
     }
 
-    /// Processes changes: whole revisions, in order.
+    /// Processes changes: whole revisions, in order, until the queue of leaders is full.
     fn take<'a>(
         &mut self,
         changes: impl Iterator<Item = &'a KvChange>,
@@ -184,6 +209,10 @@ impl Leaders {
             {
                 self.settle(revision, store)?;
                 self.next = revision + 1;
+                if self.tell.len() >= UNTOLD_MAX {
+                    self.is_behind = true;
+                    break;
+                }
             }
         }
         Ok(())
@@ -201,8 +230,11 @@ impl Leaders {
         }
         let (missed, prefix) = (store.changes(self.next), self.prefix.clone());
         let missed = missed.filter(|change| change.key().starts_with(&prefix));
+        self.is_behind = false;
         self.take(missed, store)?;
-        self.next = self.next.max(store.revision() + 1);
+        if !self.is_behind {
+            self.next = self.next.max(store.revision() + 1);
+        }
         Ok(())
     }
 }
@@ -276,6 +308,25 @@ mod tests {
         catch_up(&mut leaders, &space).unwrap();
         let expected = Vec::from_iter((1..100).map(|it| format!("{it}@{}", 101 + it)));
         assert_eq!(told(&mut leaders), expected);
+    }
+
+    #[test]
+    fn a_long_backlog_is_told_whole_but_queued_in_pieces() {
+        let mut space = Space::default();
+        let mut leaders = following(&space);
+        for number in 0..600 {
+            space.put("e/a", &number.to_string());
+        }
+        let mut all = Vec::new();
+        for is_behind in [true, true, false] {
+            catch_up(&mut leaders, &space).unwrap();
+            assert!(leaders.tell.len() <= UNTOLD_MAX && leaders.is_behind == is_behind);
+            all.extend(told(&mut leaders));
+        }
+        assert_eq!(
+            all,
+            Vec::from_iter((0..600).map(|it| format!("{it}@{}", it + 2)))
+        );
     }
 
     #[test]

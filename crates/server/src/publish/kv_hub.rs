@@ -14,8 +14,8 @@ use quorate_replica::{
 use quorate_types::Principal;
 use tokio::sync::Notify;
 
-use crate::admission::Admission;
 use crate::admission::turn::Turn;
+use crate::admission::{Admission, Counted};
 use crate::http::pacer::yield_to_ready;
 use crate::metrics::Metrics;
 use crate::publish::{Publisher, Version};
@@ -251,27 +251,33 @@ impl KvStream {
     }
 
     /// Catches up with a large revision. `None` if memory is lacking, unless it may give up.
-    fn catch_up_large(&self, mut catch_up: KvCatchUp, may_give_up: bool) -> Option<Vec<KvNotice>> {
+    /// The notices count as unsent, since the client may have stopped reading.
+    fn catch_up_large(
+        &self,
+        mut catch_up: KvCatchUp,
+        may_give_up: bool,
+    ) -> Option<(Vec<KvNotice>, Option<Counted>)> {
         let (admission, version) = (&self.hub.admission, self.hub.publisher.version());
         let store = version.state.kv();
         let Some(revision) = catch_up.large_revision(store) else {
             // It was compacted meanwhile.
-            return Some(self.catch_up(catch_up));
+            return Some((self.catch_up(catch_up), None));
         };
         // For all watches, or else for the oldest alone.
         let mut reserve = |room| admission.reserve(catch_up.fit(store, revision, room));
-        let caught = match reserve(admission.room()).or_else(|_| reserve(0)) {
-            Ok(_reserved) => catch_up.scan(store),
+        let (caught, reserved) = match reserve(admission.room()).or_else(|_| reserve(0)) {
+            Ok(reserved) => (catch_up.scan(store), reserved),
             Err(_) if may_give_up => {
                 tracing::warn!(
                     revision,
                     "no memory for the events of one revision: ending a watch as compacted"
                 );
-                catch_up.give_up(store, revision)
+                (catch_up.give_up(store, revision), None)
             }
             Err(_) => return None,
         };
-        Some(self.hub.lock().settle(caught))
+        let unsent = reserved.map(|it| admission.unsent(it.bytes()));
+        Some((self.hub.lock().settle(caught), unsent))
     }
 
     pub(crate) fn watch_count(&self) -> usize {
@@ -311,29 +317,21 @@ pub(crate) struct KvReader {
 impl KvReader {
     /// Reads a large revision as a range read: admitted, and on a blocking thread.
     async fn catch_up_aside(&mut self, catch_up: KvCatchUp) -> Vec<KvNotice> {
-        let Some(seat) = self.turn.admit_large().await else {
-            return Vec::new();
-        };
         let stream = Arc::clone(&self.stream);
         let may_give_up =
             (self.lacks_memory_since).is_some_and(|it| it.elapsed() > MEMORY_WAIT_MAX);
-        let reading = tokio::task::spawn_blocking(move || {
-            let _seat = seat;
-            stream.catch_up_large(catch_up, may_give_up)
-        });
-        match reading.await {
-            Ok(Some(notices)) => {
+        let read = move || stream.catch_up_large(catch_up, may_give_up);
+        match self.turn.read_large(read).await {
+            Some(Some((notices, _unsent))) => {
                 self.lacks_memory_since = None;
                 notices
             }
-            Ok(None) => {
+            Some(None) => {
                 self.lacks_memory_since.get_or_insert_with(Instant::now);
                 tokio::time::sleep(MEMORY_PAUSE).await;
                 Vec::new()
             }
-            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            // The server stops.
-            Err(_) => std::future::pending().await,
+            None => Vec::new(),
         }
     }
 

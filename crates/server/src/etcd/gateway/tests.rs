@@ -15,6 +15,8 @@ use quorate_wire::etcd::mvccpb::KeyValue;
 use tower::ServiceExt;
 
 use super::*;
+use crate::admission::memory::Memory;
+use crate::metrics::Metrics;
 
 /// Answers with what it received.
 struct Echo;
@@ -122,7 +124,9 @@ fn gateway() -> Router {
     let grpc = tonic::service::Routes::new(KvServer::new(Echo))
         .add_service(WatchServer::new(Echo))
         .into_axum_router();
-    routes(&grpc)
+    let memory = Arc::new(Memory::with_limit(None));
+    let admission = Admission::new(Arc::new(Metrics::new("1")), memory);
+    routes(&grpc, &Arc::new(admission))
 }
 
 async fn post(path: &str, body: impl Into<Body>, headers: &[(&str, &str)]) -> Response {
