@@ -9,8 +9,8 @@ use std::marker::PhantomData;
 use bytes::Buf;
 use prost::Message;
 use tonic::Status;
-use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder};
-use tonic_prost::{ProstDecoder, ProstEncoder};
+use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic_prost::ProstDecoder;
 
 use crate::etcd::etcdserverpb::TxnRequest;
 use crate::request_size::{check_entries, check_lists, request_items_max};
@@ -27,11 +27,11 @@ pub struct SmallBuffers<T, U>(PhantomData<(T, U)>);
 impl<T: Message + 'static, U: Message + Default + 'static> Codec for SmallBuffers<T, U> {
     type Encode = T;
     type Decode = U;
-    type Encoder = ProstEncoder<T>;
+    type Encoder = SizedEncoder<T>;
     type Decoder = BoundedDecoder<U>;
 
     fn encoder(&mut self) -> Self::Encoder {
-        ProstEncoder::new(BufferSettings::new(BUFFER_BYTES, TOGETHER_BYTES))
+        SizedEncoder(PhantomData)
     }
 
     fn decoder(&mut self) -> Self::Decoder {
@@ -39,6 +39,27 @@ impl<T: Message + 'static, U: Message + Default + 'static> Codec for SmallBuffer
             BUFFER_BYTES,
             TOGETHER_BYTES,
         )))
+    }
+}
+
+/// Allocates a message's buffer at once. Growing it by doubling would take up to twice the memory
+/// that admission has checked.
+#[derive(Debug)]
+pub struct SizedEncoder<T>(PhantomData<T>);
+
+impl<T: Message> Encoder for SizedEncoder<T> {
+    type Item = T;
+    type Error = Status;
+
+    fn encode(&mut self, message: T, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        buffer.reserve(message.encoded_len());
+        // `encode` would compute the length again.
+        message.encode_raw(buffer);
+        Ok(())
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        BufferSettings::new(BUFFER_BYTES, TOGETHER_BYTES)
     }
 }
 

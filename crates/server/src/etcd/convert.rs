@@ -42,6 +42,11 @@ pub(crate) fn bytes(blob: &Blob) -> Bytes {
     }
 }
 
+/// The most memory that [`bytes`] takes, together with its encoding.
+pub(super) fn answer_bytes(blob: &Blob) -> usize {
+    size_of::<Bytes>() + blob.len().min(SHARED_BYTES_MIN) + blob.len()
+}
+
 /// A value of an answer.
 fn value(kv: &KeyValue) -> Bytes {
     if kv.value_len() >= SHARED_BYTES_MIN {

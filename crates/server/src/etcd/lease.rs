@@ -18,6 +18,7 @@ use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Caller, Etcd, convert, errors};
+use crate::admission::answer_copies;
 use crate::contact::Contact;
 use crate::http::Connection;
 use crate::publish::Version;
@@ -275,12 +276,15 @@ impl Lease for Etcd {
         }
         drop(version);
         let publisher = Arc::clone(&self.api.publisher);
+        let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
         self.aside(&caller.clone(), move || {
             let version = publisher.version();
             let keys = || version.state.kv().lease_keys(lease);
             caller.check(version.state.auth(), |auth, user| {
                 auth.check_lease_read(user, lease, &version.state.kv().lease_lookup())
             })?;
+            let needed: usize = keys().map(convert::answer_bytes).sum();
+            (admission.check_answer(copies * needed)).map_err(errors::of_refusal)?;
             answer.keys = keys().map(convert::bytes).collect();
             let bytes = prost::Message::encoded_len(&answer);
             Ok((answer, bytes))
