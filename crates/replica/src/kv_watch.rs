@@ -37,6 +37,8 @@ use stream::Stream;
 /// The old events that each watch gets in one piece. Streams do not share them, and keep them until
 /// their client reads.
 const CATCH_UP_BYTES: usize = 128 << 10;
+/// The notices that a stream may queue for each watch, however little memory is left.
+const ASSURED_NOTICES: usize = 4;
 
 /// What watches read of one version of the key space.
 pub trait KvLog {
@@ -139,7 +141,7 @@ pub struct KvWatches<W> {
     dispatched: u64,
     /// Set while the revision after `dispatched` is read in slices.
     long: Option<LongRevision>,
-    /// The memory that its events may take.
+    /// The memory that its events may take, or those in the queues.
     room_bytes: usize,
     streams: BTreeMap<KvStreamId, Stream<W>>,
     watches: BTreeMap<WatchKey, Watch>,
@@ -186,8 +188,8 @@ impl<W: Clone> KvWatches<W> {
         }
     }
 
-    /// Notes the memory that is left. Watches fall behind rather than let the events of a long
-    /// revision take more.
+    /// Notes the memory that is left. Watches fall behind rather than let the queues, or the
+    /// events of a long revision, take more.
     pub fn note_room(&mut self, bytes: usize) {
         self.room_bytes = bytes;
     }
@@ -481,7 +483,9 @@ impl<W: Clone> KvWatches<W> {
         let stream = self.streams.get_mut(&id).expect("a watch has its stream");
         let full = stream.queued_bytes + bytes > self.limits.stream_bytes_max
             || self.queued_bytes + bytes > self.limits.total_bytes_max;
-        if full {
+        let lacks_memory = self.queued_bytes + bytes > self.room_bytes
+            && stream.queue.len() >= ASSURED_NOTICES * stream.watches.len();
+        if full || lacks_memory {
             return self.fall_behind(key, first, woken);
         }
         watch.quiet = false;

@@ -93,6 +93,8 @@ impl Telling {
                 self.etcd.add_answers(notice, &mut self.parts);
                 continue;
             }
+            // An idle stream must not keep the capacity of its longest queue.
+            self.notices = Default::default();
             let notices = tokio::select! {
                 biased;
                 notices = self.reader.next() => notices,

@@ -1,4 +1,4 @@
-//! Revisions with more changes than fit into one piece.
+//! Revisions with more changes than fit into one piece, and events that do not fit into memory.
 
 use super::*;
 
@@ -116,4 +116,24 @@ fn a_long_revision_is_queued_only_as_far_as_memory_is_left() {
     hub.note_room(100_000);
     dispatch(&mut hub, &log);
     assert_eq!((hub.stats().behind, hub.stats().queued_events), (1, 1));
+}
+
+#[test]
+fn without_memory_only_a_watch_that_keeps_up_stays_synced_and_none_misses_a_change() {
+    let mut log = Log::new();
+    let (mut hub, slow) = hub(&log);
+    let quick = hub.open(2);
+    for stream in [slow, quick] {
+        hub.create(stream, &spec("k", ""), log.revision);
+        hub.take(stream);
+    }
+    hub.note_room(0);
+    for _ in 0..20 {
+        log.write(&[("k", Some("v"))]);
+        dispatch(&mut hub, &log);
+        assert_eq!(hub.take(quick).notices.len(), 1);
+    }
+    assert_eq!((hub.stats().behind, hub.stats().queued_events), (1, 4));
+    let told = short(&drain(&mut hub, slow, &log)).concat();
+    assert_eq!(told.matches("k=v").count(), 20);
 }

@@ -177,6 +177,8 @@ fn frames(
                 let added = status.add_header(&mut trailers);
                 return Some((added.map(|()| Frame::trailers(trailers)), None));
             }
+            // An idle stream must not keep the capacity of its largest batch.
+            sending.pieces = Pieces::default();
             sending.unsent.clear();
             let batch = sending.batches.next().await?;
             sending.end = sending.push(batch).await.err();
