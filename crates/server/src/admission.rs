@@ -16,6 +16,7 @@ mod registry;
 pub(crate) mod report;
 mod slow_streams;
 pub(crate) mod turn;
+mod unread;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -388,6 +389,14 @@ impl Admission {
         match self.memory.pressure() < threshold {
             true => Ok(()),
             false => Err(self.refuse(Class::CatchUps)),
+        }
+    }
+
+    /// Refuses the next part of a range before unread parts take the memory that writes need.
+    pub(crate) fn check_part(&self) -> Result<(), Refusal> {
+        match self.memory.pressure() >= Pressure::Tight && self.has_backlog() {
+            true => Err(self.refuse(Class::CatchUps)),
+            false => Ok(()),
         }
     }
 

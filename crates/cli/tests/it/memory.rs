@@ -530,3 +530,32 @@ async fn observers_at_the_gateway_do_not_all_copy_a_new_value_at_once() {
     assert!(served.into_iter().any(Result::unwrap));
     limited.assert_within_limit();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unread_answers_do_not_keep_memory_short() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let request = framed(&v3electionpb::LeaderRequest { name: "e".into() });
+    let (reader, mut unread) = (limited.connect().await, Vec::new());
+    for _ in 0..LIMIT_MIB / 4 {
+        let answer = limited.call(&reader, "v3electionpb.Election/Leader", request.clone());
+        unread.push(answer.await.unwrap());
+    }
+    // These do not fit below 65 % together with the answers.
+    let deadline = std::time::Instant::now() + Duration::from_secs(120);
+    for key in 0..LIMIT_MIB * 2 / 5 {
+        while let Err(error) = limited
+            .client
+            .kv()
+            .put(format!("new{key}"), vec![0; VALUE_BYTES])
+            .await
+        {
+            assert!(std::time::Instant::now() < deadline, "{error}");
+        }
+    }
+    assert_eq!(
+        limited.metric("quorate_client_connections_over_limit_total"),
+        1
+    );
+}

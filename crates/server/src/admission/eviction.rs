@@ -15,6 +15,8 @@ pub(super) struct Usage {
     pub(super) calls: usize,
     /// What admission has counted for its requests and unread answers.
     pub(super) admitted_bytes: usize,
+    /// Answers that its client has left unread for long. Resetting a stream does not free them.
+    pub(super) stale_bytes: usize,
     /// Whether it has a stream of a session or of keep-alives.
     pub(super) is_vital: bool,
 }
@@ -33,6 +35,7 @@ pub(super) struct ConnectionBudget {
     pub(super) excess_bytes: usize,
     /// The part of that excess which connections without a vital stream may have.
     pub(super) plain_excess_bytes: usize,
+    pub(super) stale_bytes: usize,
     pub(super) total_bytes: usize,
 }
 
@@ -42,6 +45,7 @@ pub(super) fn victims(usages: &[Usage], budget: ConnectionBudget) -> Vec<usize> 
     let plain_excess = |it: &Usage| if it.is_vital { 0 } else { it.excess_bytes() };
     let mut victims = shed(&mut usages, budget.plain_excess_bytes, plain_excess);
     victims.extend(shed(&mut usages, budget.excess_bytes, Usage::excess_bytes));
+    victims.extend(shed(&mut usages, budget.stale_bytes, |it| it.stale_bytes));
     victims.extend(shed(&mut usages, budget.total_bytes, |it| it.bytes));
     victims
 }
@@ -76,6 +80,7 @@ mod tests {
     const BUDGET: ConnectionBudget = ConnectionBudget {
         excess_bytes: 10 << 20,
         plain_excess_bytes: 10 << 20,
+        stale_bytes: 8 << 20,
         total_bytes: 100 << 20,
     };
 

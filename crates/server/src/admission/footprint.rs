@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Instant;
 
 use futures_util::future::Either;
 use quorate_heap::Account;
@@ -13,6 +14,8 @@ use tokio_util::sync::CancellationToken;
 use super::eviction::{Usage, victims};
 use super::memory::Memory;
 use super::registry::{Registration, Registry};
+use super::slow_streams::LAG_MAX;
+use super::unread::Unread;
 use super::{Budget, Counted};
 use crate::metrics::{Metrics, resident_bytes};
 use crate::throttle::Throttle;
@@ -51,7 +54,7 @@ impl Footprints {
             address,
             account: Account::default(),
             calls: Arc::default(),
-            unsent_bytes: Arc::default(),
+            unread: Unread::default(),
             intake_bytes: Default::default(),
             evicted: CancellationToken::new(),
         })
@@ -68,16 +71,16 @@ impl Footprints {
         let Some(budget) = self.memory.connection_budget() else {
             return;
         };
-        let mut open = self.open.list();
+        let (mut open, now) = (self.open.list(), Instant::now());
         open.retain(|it| !it.evicted.is_cancelled());
-        let usages = Vec::from_iter(open.iter().map(|it| it.usage()));
+        let usages = Vec::from_iter(open.iter().map(|it| it.usage(now)));
         for index in victims(&usages, budget) {
             open[index].evicted.cancel();
             self.metrics.http_limit_closures.increment(1);
             if self.warnings.allows() {
                 tracing::warn!(
                     address = %open[index].address,
-                    error = "connections hold too much memory, and its buffers are among the largest",
+                    error = "connections hold too much memory, and its buffers or unread answers are among the largest",
                     "closed a client's connection, which exceeded a limit"
                 );
             }
@@ -99,7 +102,7 @@ pub(crate) struct Footprint {
     address: SocketAddr,
     account: Account,
     calls: Arc<AtomicUsize>,
-    unsent_bytes: Arc<AtomicUsize>,
+    unread: Unread,
     /// This connection's bytes in each [`Budget`].
     intake_bytes: [Arc<AtomicUsize>; Budget::COUNT],
     /// Cancelled when the connection has to close.
@@ -128,14 +131,14 @@ impl Footprint {
     }
 
     pub(crate) fn count_unsent(&self, bytes: usize) -> Counted {
-        Counted::add(&self.unsent_bytes, bytes)
+        self.unread.add(bytes, Instant::now())
     }
 
     pub(crate) fn intake_bytes(&self, budget: Budget) -> &Arc<AtomicUsize> {
         &self.intake_bytes[budget as usize]
     }
 
-    fn usage(&self) -> Usage {
+    fn usage(&self, now: Instant) -> Usage {
         let held = |budget| self.intake_bytes(budget).load(Relaxed);
         let requests = held(Budget::VitalRequests)
             + held(Budget::Waiters)
@@ -144,7 +147,8 @@ impl Footprint {
         Usage {
             bytes: self.account.bytes(),
             calls: self.calls.load(Relaxed),
-            admitted_bytes: requests + self.unsent_bytes.load(Relaxed),
+            admitted_bytes: requests + self.unread.bytes(),
+            stale_bytes: self.unread.bytes_older_than(LAG_MAX, now),
             is_vital: held(Budget::VitalStreams) > 0,
         }
     }

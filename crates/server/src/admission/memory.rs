@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use quorate_replica::admission::Growth;
 
+use super::UNSENT_BYTES_MAX;
 use super::cgroup::{UNLIMITED, cgroup_limit};
 use super::eviction::ConnectionBudget;
 use super::fullness::PeerFullness;
@@ -168,7 +169,8 @@ impl Memory {
     /// `None` while there is no reason to close a connection.
     pub(super) fn connection_budget(&self) -> Option<ConnectionBudget> {
         let (limit, resident) = (self.available(), self.resident.load(Ordering::Relaxed));
-        let (excess_bytes, plain_excess_bytes) = match self.own_write_pressure() {
+        let pressure = self.own_write_pressure();
+        let (excess_bytes, plain_excess_bytes) = match pressure {
             // Leftover buffers must not keep writes refused.
             level if level >= Pressure::Critical => (limit / 8, limit / 64),
             level if level >= Pressure::Short => (limit / 8, limit / 8),
@@ -180,6 +182,11 @@ impl Memory {
         Some(ConnectionBudget {
             excess_bytes: excess_bytes as usize,
             plain_excess_bytes: plain_excess_bytes as usize,
+            // Below the backlog at which other clients' answers are refused.
+            stale_bytes: match pressure >= Pressure::Short {
+                true => UNSENT_BYTES_MAX / 2,
+                false => usize::MAX,
+            },
             total_bytes: (free * HELD_PER_FREE_BYTE).max(limit / 32) as usize,
         })
     }

@@ -17,7 +17,7 @@ use hyper::body::{Body as HttpBody, Frame, SizeHint};
 use super::lock;
 use super::registry::{Registration, Registry};
 
-const LAG_MAX: Duration = Duration::from_secs(10);
+pub(super) const LAG_MAX: Duration = Duration::from_secs(10);
 
 /// How far a client is behind its stream: the time that the stream has waited for the client, less
 /// the time in which it had nothing to send.

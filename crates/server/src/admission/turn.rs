@@ -176,12 +176,13 @@ impl Pace {
         Self(Turn::for_sending(admission, user))
     }
 
-    /// Waits until the stream may send a piece.
-    pub(crate) async fn next_piece(&mut self) {
+    /// Waits until the stream may send a piece. End the stream after a refusal.
+    pub(crate) async fn next_piece(&mut self) -> Result<(), Refusal> {
         while !self.0.may_scan() {
             self.0.wake.notified().await;
         }
         tokio::task::yield_now().await;
+        self.0.admission.check_part()
     }
 }
 
@@ -245,17 +246,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_range_is_sent_although_it_has_made_memory_short() {
+    async fn a_range_never_waits_for_memory_but_is_refused_behind_unread_answers() {
         let (admission, user) = crate::admission::tests::start();
         admission.memory.note(850 << 20);
         let mut pace = Pace::new(Arc::new(admission), user);
         for _ in 0..3 {
-            assert!(
-                timeout(Duration::from_secs(60), pace.next_piece())
-                    .await
-                    .is_ok()
-            );
+            let next = timeout(Duration::from_secs(60), pace.next_piece());
+            assert_eq!(next.await, Ok(Ok(())));
         }
+        let _unread = pace.0.admission.unsent(20 << 20);
+        assert!(pace.next_piece().await.is_err());
     }
 
     #[tokio::test]

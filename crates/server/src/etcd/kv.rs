@@ -157,14 +157,15 @@ impl Kv for Etcd {
         // The list of keys takes its memory until the stream ends.
         let unsent = admission.unsent(bytes);
         let pace = Pace::new(admission, caller.sharer());
-        let parts = futures_util::stream::unfold(
-            (parts, pace, unsent),
-            async |(mut parts, mut pace, unsent)| {
-                let part = parts.next()?;
-                pace.next_piece().await;
-                Some((Ok(part), (parts, pace, unsent)))
-            },
-        );
+        let sending = Some((parts, pace, unsent));
+        let parts = futures_util::stream::unfold(sending, async |sending| {
+            let (mut parts, mut pace, unsent) = sending?;
+            let part = parts.next()?;
+            Some(match pace.next_piece().await {
+                Ok(()) => (Ok(part), Some((parts, pace, unsent))),
+                Err(refusal) => (Err(errors::of_refused_stream(refusal)), None),
+            })
+        });
         Ok(Response::new(Box::pin(parts)))
     }
 

@@ -20,6 +20,8 @@ use crate::admission::{COUNTED_BYTES, Origin};
 const CANDIDATES_MAX: usize = 32;
 /// The leaders that each observer queues. It reads further ones from the history later.
 const UNTOLD_MAX: usize = 256;
+/// An observer with this many candidates and changes takes no more memory than a new one.
+const FEW_CHANGES: usize = 8;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct Observer {
@@ -100,16 +102,28 @@ impl Observer {
         work: impl FnOnce(&mut Leaders, &KvStore) -> Result<(), KvError> + Send + 'static,
     ) -> Result<(), Status> {
         let (api, known) = (&self.etcd.api, self.leaders.candidates.len());
+        let admission = Arc::clone(&api.calls.admission);
+        // Observers are admitted while they are small, and all grow at once.
+        let check_memory = move || match known + count > FEW_CHANGES {
+            true => (admission.check_stream(false)).map_err(errors::of_refused_stream),
+            false => Ok(()),
+        };
+        check_memory()?;
         if count < known || !self.leaders.has_more && known + count <= CANDIDATES_MAX {
             let done = work(&mut self.leaders, api.publisher.version().state.kv());
             return done.map_err(|error| errors::of_kv(&error));
         }
         let (publisher, mut leaders) = (Arc::clone(&api.publisher), self.leaders.clone());
-        let update = move || work(&mut leaders, publisher.version().state.kv()).map(|()| leaders);
+        let update = move || {
+            check_memory()?;
+            let done = work(&mut leaders, publisher.version().state.kv());
+            done.map(|()| leaders)
+                .map_err(|error| errors::of_kv(&error))
+        };
         let admission = Arc::clone(&api.calls.admission);
         let updated = read_aside(admission, self.user.clone(), Origin::default(), update).await;
         match updated {
-            Ok(leaders) => self.leaders = leaders.map_err(|error| errors::of_kv(&error))?,
+            Ok(leaders) => self.leaders = leaders?,
             // Like a watch, an observer lines up again.
             Err(_) => {
                 self.leaders.is_behind = true;
