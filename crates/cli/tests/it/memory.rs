@@ -322,7 +322,7 @@ async fn connections_that_send_on_streams_without_reading_are_closed() {
     limited.assert_within_limit();
     eventually("the closure is logged", || {
         let log = std::fs::read_to_string(limited.cluster.log_path(0)).unwrap();
-        log.contains("its buffers are among the largest")
+        log.contains("connections hold too much memory")
             .then_some(())
     });
 }
