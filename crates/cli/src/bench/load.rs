@@ -97,8 +97,9 @@ pub(super) async fn measure(
     let begin = Instant::now() + warm_up;
     let end = begin + settings.time;
     let mut running = JoinSet::new();
-    for worker in workers {
-        running.spawn(worker.run(begin, end));
+    for (at, worker) in workers.into_iter().enumerate() {
+        // A stall can outlast a short measurement, which must still have a result.
+        running.spawn(worker.run(begin, end, usize::from(at == 0)));
     }
     tokio::time::sleep_until(begin.into()).await;
     let before = Usage::of(endpoints).await?;
@@ -107,7 +108,7 @@ pub(super) async fn measure(
         samples.add(done.context("run a worker")?);
     }
     // The leases to revoke may run out early.
-    let took = begin.elapsed().min(settings.time);
+    let took = begin.elapsed().min(settings.time).max(samples.longest());
     let after = Usage::of(endpoints).await?;
     if samples.is_empty() {
         bail!("{case}: nothing was answered: {}", samples.why());
@@ -217,11 +218,11 @@ impl Worker {
         Ok(())
     }
 
-    async fn run(mut self, begin: Instant, end: Instant) -> Samples {
+    async fn run(mut self, begin: Instant, end: Instant, attempts_min: usize) -> Samples {
         let mut samples = Samples::default();
         loop {
             let asked = Instant::now();
-            if asked >= end {
+            if asked >= end && samples.attempts() >= attempts_min {
                 return samples;
             }
             match self.operate().await {

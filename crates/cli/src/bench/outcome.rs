@@ -42,6 +42,15 @@ impl Samples {
         self.took.is_empty()
     }
 
+    /// The operations that were answered or failed.
+    pub(super) fn attempts(&self) -> usize {
+        self.took.len() + self.refused as usize
+    }
+
+    pub(super) fn longest(&self) -> Duration {
+        self.took.iter().copied().max().unwrap_or_default()
+    }
+
     /// The time within which this part of the operations was answered; NaN if none was.
     pub(super) fn percentile_ms(&mut self, part: f64) -> f64 {
         if self.is_empty() {

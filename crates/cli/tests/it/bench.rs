@@ -64,6 +64,16 @@ fn endpoints_need_no_scheme_and_a_wrong_one_is_named() {
 }
 
 #[test]
+fn a_time_shorter_than_one_operation_still_gives_its_true_rate() {
+    let cluster = Cluster::start();
+    let text = cluster.run(&["bench", "--time", "1us", "-o", "json", "put@1"]);
+    let outcome: Value = serde_json::from_str(&text.ok()).unwrap();
+    let figure = |name: &str| outcome[name].as_f64().unwrap();
+    let operations = figure("per_second") * figure("max_ms") / 1e3;
+    assert!((0.9..1.1).contains(&operations), "{outcome}");
+}
+
+#[test]
 fn growth_shows_each_size_and_draws_it() {
     let directory = tempfile::tempdir().unwrap();
     let picture = directory.path().join("growth.svg");
