@@ -30,6 +30,9 @@ pub enum TimeError {
     /// It cannot be read as a date with a time.
     #[error("`{0}` is not a time: write 2026-12-01T10:00 in UTC, or 2026-12-01T11:00:00+01:00")]
     Timestamp(String),
+    /// It is before 1970.
+    #[error("`{0}` is too early: write 1970-01-01 or later")]
+    BeforeEpoch(String),
     /// It names a zone, but not the offset.
     #[error("`{0}` is ambiguous, because a zone's offset changes: write the offset, as in +01:00")]
     Zone(String),
@@ -78,7 +81,7 @@ pub fn parse_timestamp(text: &str) -> Result<u64, TimeError> {
     };
     let civil = DateTime::from_parts(pieces.date(), pieces.time().unwrap_or_default());
     let at = zone.to_timestamp(civil).map_err(|_| wrong())?;
-    u64::try_from(at.as_millisecond()).map_err(|_| wrong())
+    u64::try_from(at.as_millisecond()).map_err(|_| TimeError::BeforeEpoch(text.to_owned()))
 }
 
 /// Writes milliseconds since 1970 as `2026-12-01 10:00:05`, in UTC. `None` after the year 9999.
@@ -127,6 +130,11 @@ mod tests {
         }
         let zoned = "2026-10-25T02:30[Europe/Berlin]";
         assert_eq!(parse_timestamp(zoned), Err(TimeError::Zone(zoned.into())));
+        let early = "1969-01-01";
+        assert_eq!(
+            parse_timestamp(early),
+            Err(TimeError::BeforeEpoch(early.into()))
+        );
         for text in [
             "",
             "soon",
@@ -135,7 +143,6 @@ mod tests {
             "2026-12-01T10:00+25:00",
             "2026-12-01T10:00-24:00",
             "10:00",
-            "1969-01-01",
         ] {
             assert_eq!(
                 parse_timestamp(text),
