@@ -141,7 +141,7 @@ pub struct KvWatches<W> {
     dispatched: u64,
     /// Set while the revision after `dispatched` is read in slices.
     long: Option<LongRevision>,
-    /// The memory that its events may take, or those in the queues.
+    /// The limit for all queued events, and also for the events of one long revision.
     room_bytes: usize,
     streams: BTreeMap<KvStreamId, Stream<W>>,
     watches: BTreeMap<WatchKey, Watch>,

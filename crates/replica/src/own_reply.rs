@@ -117,8 +117,8 @@ impl OwnReplies {
     }
 
     /// Drops the outcomes that no waiting call can have caused. `first_forwarded` is the first call
-    /// that waits for the leader's answer. A busy server always has one, and would otherwise collect
-    /// the outcomes of all other servers' clients.
+    /// that waits for the leader's answer. A busy server always has one, and would otherwise
+    /// collect the outcomes of all other servers' clients.
     pub(crate) fn drop_unclaimed(
         &mut self,
         first_forwarded: Option<CallId>,

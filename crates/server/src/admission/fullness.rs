@@ -14,7 +14,7 @@ use super::pressure::Pressure;
 const VALID_FOR: Duration = Duration::from_secs(2);
 /// The bits of one report in the byte. The sender's own are the lowest.
 const BITS: u8 = 2;
-/// The levels that a report can name, by their bits. Others are rounded down.
+/// A report is an index into this list. A server reports the highest level that it has reached.
 const REPORTED: [Pressure; 1 << BITS] = [
     Pressure::None,
     Pressure::Half,

@@ -10,8 +10,8 @@ pub(super) enum Pressure {
     None = 0,
     /// Slowly read streams are reset.
     Half = 50,
-    /// Bulk work is refused. The rest is for snapshots, the kernel's buffers, and what other servers
-    /// have admitted.
+    /// Bulk work is refused. The rest is for snapshots, the kernel's buffers, and what other
+    /// servers have admitted.
     Short = 65,
     /// Peers refuse bulk writes too, and streamed ranges may be ended.
     Tight = 72,
