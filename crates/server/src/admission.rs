@@ -4,6 +4,7 @@
 //! more than the wait.
 
 pub(crate) mod backlog;
+pub(crate) mod blocking;
 pub(crate) mod cgroup;
 mod eviction;
 pub(crate) mod footprint;
@@ -293,7 +294,7 @@ impl Admission {
             Some(seat) => seat,
             None => {
                 // Boxed, or the future of every write would be larger.
-                let seat = Box::pin(self.admit(class, user, cost)).await?;
+                let seat = Box::pin(self.wait_for_seat(class, user, cost)).await?;
                 // Those ahead of it in the queue may have taken the room.
                 check_room().map(|()| seat)?
             }
@@ -463,10 +464,19 @@ impl Admission {
     }
 
     async fn admit(&self, class: Class, user: &Principal, cost: Cost) -> Result<Seat, Refusal> {
-        let share = &self.shares[class as usize];
-        if let Some(seat) = share.try_seat(cost) {
-            return Ok(seat);
+        match self.shares[class as usize].try_seat(cost) {
+            Some(seat) => Ok(seat),
+            None => self.wait_for_seat(class, user, cost).await,
         }
+    }
+
+    async fn wait_for_seat(
+        &self,
+        class: Class,
+        user: &Principal,
+        cost: Cost,
+    ) -> Result<Seat, Refusal> {
+        let share = &self.shares[class as usize];
         let Origin {
             address, timeout, ..
         } = ORIGIN.try_get().unwrap_or_default();

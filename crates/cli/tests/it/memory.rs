@@ -559,3 +559,27 @@ async fn unread_answers_do_not_keep_memory_short() {
         1
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn open_streams_are_bounded_before_memory_is_short_and_leave_room_for_others() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let request = framed(&v3electionpb::LeaderRequest { name: "f".into() });
+    let observe = async |sender| {
+        let answer = limited.call(sender, "v3electionpb.Election/Observe", request.clone());
+        Some(answer.await.unwrap()).filter(|it| error_of(it).is_empty())
+    };
+    let (flooder, other) = (limited.connect().await, limited.connect().await);
+    let mut open = Vec::new();
+    while let Some(stream) = observe(&flooder).await {
+        open.push(stream);
+        // An eighth of the limit, at 8 KiB each.
+        assert!(open.len() <= LIMIT_MIB * 16);
+    }
+    for _ in 0..100 {
+        open.push(observe(&other).await.unwrap());
+    }
+    let bulk = put("bulk", VALUE_BYTES);
+    assert!(!limited.is_refused("etcdserverpb.KV/Put", bulk).await);
+}

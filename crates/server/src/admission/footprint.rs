@@ -134,6 +134,10 @@ impl Footprint {
         self.unread.add(bytes, Instant::now())
     }
 
+    pub(crate) fn unsent_bytes(&self) -> usize {
+        self.unread.bytes()
+    }
+
     pub(crate) fn intake_bytes(&self, budget: Budget) -> &Arc<AtomicUsize> {
         &self.intake_bytes[budget as usize]
     }

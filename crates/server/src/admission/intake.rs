@@ -1,4 +1,4 @@
-//! The memory of requests, from their first byte until their answer begins.
+//! The memory of requests, from their first byte until their answer has been sent.
 //!
 //! A connection may hold as much as all leave free (Choudhury and Hahne's dynamic threshold). So
 //! one gets half of the budget, many get equal parts, and a smaller caller always finds room.
@@ -18,6 +18,8 @@ pub(crate) const DECODED_COPIES: u64 = 12;
 pub(crate) const SMALL_BYTES: usize = 2 << 10;
 /// A connection may hold this much even if the budget has shrunk below what others hold.
 const ASSURED_BYTES: usize = 32 << 10;
+/// The same for open streams, of which an ordinary client has several.
+const ASSURED_STREAM_BYTES: usize = 128 << 10;
 /// What a keep-alive takes until it is answered.
 const RENEWAL_BYTES: usize = 1 << 10;
 
@@ -48,6 +50,9 @@ pub(crate) enum Budget {
     /// Open streams of sessions and keep-alives, which a client can leak.
     VitalStreams,
     VitalRequests,
+    /// Open watches and other streams of answers. They all grow at once when events arrive, so
+    /// their number must be bounded before memory is short.
+    Streams,
     /// Calls that wait for a lock, and may do so for hours.
     Waiters,
     /// Calls that may release a lock.
@@ -91,16 +96,18 @@ impl Intake {
         self.bytes += more;
         let own = self.connection_bytes.fetch_add(more, Relaxed) + more;
         let total = self.total_bytes().fetch_add(more, Relaxed) + more;
-        if more == 0 || own <= ASSURED_BYTES {
+        let assured_bytes = match self.budget {
+            Budget::Streams => ASSURED_STREAM_BYTES,
+            _ => ASSURED_BYTES,
+        };
+        if more == 0 || own <= assured_bytes {
             return Ok(());
         }
         let memory = &self.admission.memory;
         let bytes_max = match self.budget {
             Budget::VitalStreams if memory.is_at_limit_with(0) => 0,
             Budget::VitalStreams => memory.stream_budget(),
-            Budget::VitalRequests | Budget::Waiters | Budget::Releases | Budget::Other => {
-                memory.request_budget()
-            }
+            _ => memory.request_budget(),
         };
         match own + total <= bytes_max {
             true => Ok(()),
@@ -119,6 +126,7 @@ impl Intake {
     fn refuse(&self) -> Refusal {
         self.admission.refuse(match self.budget {
             Budget::VitalStreams | Budget::VitalRequests => Class::VitalWrites,
+            Budget::Streams => Class::CatchUps,
             Budget::Other if self.bytes > ASSURED_BYTES => Class::BulkWrites,
             Budget::Waiters | Budget::Releases | Budget::Other => Class::Writes,
         })

@@ -1,8 +1,8 @@
 //! Lets long streams send in turns: watches that catch up, ranges, and snapshots of groups. Side by
 //! side, many would all miss their deadlines.
 //!
-//! A stream is polled only while its client reads. So it never waits for a seat or holds one itself:
-//! a task does that for it.
+//! A stream is polled only while its client reads. So it never waits for a seat or holds one
+//! itself: a task does that for it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,11 +11,11 @@ use std::time::Duration;
 use quorate_replica::Refusal;
 use quorate_types::Principal;
 use tokio::sync::Notify;
-use tokio::task::JoinError;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Admission, ORIGIN, Origin};
+use super::blocking::read_aside;
+use super::{Admission, COUNTED_BYTES, ORIGIN, Origin};
 
 const TURN: Duration = Duration::from_secs(2);
 /// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
@@ -23,43 +23,6 @@ const TURN: Duration = Duration::from_secs(2);
 const ASSUMED_TIMEOUT: Duration = Duration::from_secs(1);
 /// A turn ends early if no piece was asked for in this time: its client reads slowly.
 const IDLE_MAX: Duration = Duration::from_millis(100);
-
-/// Runs a stream's long read on a blocking thread, once it is admitted as a range read.
-pub(crate) async fn read_aside<T: Send + 'static>(
-    admission: Arc<Admission>,
-    user: Principal,
-    origin: Origin,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Refusal> {
-    let seat = ORIGIN.scope(origin, async move { admission.admit_read(&user).await });
-    run_admitted(seat, work).await
-}
-
-/// Waits for a permit, and holds it while `work` runs on a blocking thread. Both go on if the
-/// returned future is no longer polled.
-pub(crate) async fn run_admitted<P: Send + 'static, T: Send + 'static, E: Send + 'static>(
-    permit: impl Future<Output = Result<P, E>> + Send + 'static,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, E> {
-    let task = tokio::spawn(async move {
-        let permit = permit.await?;
-        let working = tokio::task::spawn_blocking(move || {
-            let _permit = permit;
-            work()
-        });
-        Ok(join(working).await)
-    });
-    join(AbortOnDropHandle::new(task)).await
-}
-
-async fn join<T>(task: impl Future<Output = Result<T, JoinError>>) -> T {
-    match task.await {
-        Ok(output) => output,
-        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        // The server stops.
-        Err(_) => std::future::pending().await,
-    }
-}
 
 /// One stream's right to read old changes.
 pub(crate) struct Turn {
@@ -133,9 +96,10 @@ impl Turn {
 
     /// Whether the stream may scan a piece. If not, it is in line.
     pub(crate) fn may_scan(&mut self) -> bool {
-        // In a flood, the first pieces alone would take much of the time.
+        // In a flood, the first pieces alone would take much of the time and the memory.
         if !std::mem::replace(&mut self.is_behind, true)
             && !(self.admission).waits_to_catch_up(&self.user, self.origin.address)
+            && self.admission.check_answer(COUNTED_BYTES).is_ok()
         {
             return true;
         }
@@ -226,23 +190,15 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_stream_that_is_no_longer_polled_keeps_no_seat() {
+    async fn the_first_piece_needs_a_turn_only_while_unread_answers_fill_memory() {
         let (admission, user) = crate::admission::tests::start();
         let admission = Arc::new(admission);
-        let seat = admission.admit_read(&user).await;
-        let mut unread = Box::pin(read_aside(
-            Arc::clone(&admission),
-            user.clone(),
-            Origin::default(),
-            || 7,
-        ));
-        assert!((&mut unread).now_or_never().is_none());
-        while admission.heaviest().is_empty() {
-            tokio::task::yield_now().await;
-        }
-        drop(seat);
-        assert!(admission.admit_read(&user).await.is_ok());
-        assert_eq!(unread.await, Ok(7));
+        let may_scan =
+            || Turn::new(Arc::clone(&admission), user.clone(), Arc::default()).may_scan();
+        admission.memory.note(850 << 20);
+        assert!(may_scan());
+        let _unread = admission.unsent(20 << 20);
+        assert!(!may_scan());
     }
 
     #[tokio::test]

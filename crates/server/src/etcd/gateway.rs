@@ -33,7 +33,7 @@ mod websocket;
 use super::answers::Large;
 use super::watch::Mailbox;
 use crate::admission::Admission;
-use crate::admission::turn::run_admitted;
+use crate::admission::blocking::run_admitted;
 use body::{Trouble, Values};
 use codec::Raw;
 

@@ -13,8 +13,8 @@ use super::kv::MANY_KEYS;
 use super::line::below;
 use super::waiting::Follow;
 use super::{Caller, Etcd, convert, errors};
-use crate::admission::turn::read_aside;
-use crate::admission::{COUNTED_BYTES, Origin};
+use crate::admission::blocking::read_aside;
+use crate::admission::{Admission, COUNTED_BYTES, Origin};
 
 /// The candidates that each observer remembers. Thousands may observe, and as many stand.
 const CANDIDATES_MAX: usize = 32;
@@ -23,6 +23,20 @@ const UNTOLD_MAX: usize = 256;
 /// An observer with this many candidates and changes takes no more memory than a new one.
 const FEW_CHANGES: usize = 8;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// Longer than a connection may keep memory short with unread answers.
+const MEMORY_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Waits while unsent answers fill memory, because all observers copy a new value at once.
+async fn await_memory(admission: &Admission, value_bytes: usize) -> Result<(), Status> {
+    let began = tokio::time::Instant::now();
+    while let Err(refusal) = admission.check_answer(value_bytes.min(COUNTED_BYTES)) {
+        if began.elapsed() >= MEMORY_WAIT_MAX {
+            return Err(errors::of_refused_stream(refusal));
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+    Ok(())
+}
 
 pub(super) struct Observer {
     etcd: Etcd,
@@ -53,11 +67,7 @@ impl Observer {
     pub(super) async fn next(&mut self) -> Result<election::LeaderResponse, Status> {
         loop {
             if let Some((revision, leader)) = self.leaders.tell.pop_front() {
-                // All observers copy the value at once, so they wait while unsent copies fill memory.
-                let bytes = convert::size_bytes(&leader).min(COUNTED_BYTES);
-                while self.etcd.api.calls.admission.check_answer(bytes).is_err() {
-                    tokio::time::sleep(RETRY_INTERVAL).await;
-                }
+                await_memory(&self.etcd.api.calls.admission, convert::size_bytes(&leader)).await?;
                 return Ok(election::LeaderResponse {
                     header: Some(self.etcd.header(revision)),
                     kv: Some(convert::key_value(&leader)),
@@ -103,7 +113,7 @@ impl Observer {
     ) -> Result<(), Status> {
         let (api, known) = (&self.etcd.api, self.leaders.candidates.len());
         let admission = Arc::clone(&api.calls.admission);
-        // Observers are admitted while they are small, and all grow at once.
+        // New candidates take memory in every observer, long after the port has admitted it.
         let check_memory = move || match known + count > FEW_CHANGES {
             true => (admission.check_stream(false)).map_err(errors::of_refused_stream),
             false => Ok(()),

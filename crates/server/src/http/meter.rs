@@ -26,14 +26,15 @@ use crate::{access, etcd};
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
 /// What a transaction's comparison or operation takes until it is answered.
 const ENTRY_BYTES: usize = 600;
-/// The streams of a connection with this many open calls are the first to be ended.
-const MANY_CALLS: usize = 128;
+/// The streams of a connection with this much left to send are the first to be ended. HTTP/2
+/// buffers less for a single stream.
+const HEAVY_UNSENT_BYTES: usize = 512 << 10;
 /// So are streams that hold a copy of a large value.
 const LARGE_PIECE_BYTES: usize = 128 << 10;
 
 pub(super) type Polled = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
 
-/// One connection's calls. Each open call holds a reference.
+/// One connection's calls.
 pub(crate) struct Meter {
     admission: Arc<Admission>,
     lane: Arc<Lane>,
@@ -58,10 +59,6 @@ impl Meter {
         })
     }
 
-    fn has_many_calls(self: &Arc<Self>) -> bool {
-        Arc::strong_count(self) > MANY_CALLS
-    }
-
     /// Passes a call to `handler`, unless it is refused.
     pub(super) async fn serve<F: Future<Output = Response<Body>> + Send + 'static>(
         self: Arc<Self>,
@@ -82,10 +79,11 @@ impl Meter {
             Err(refusal) => return refuse(refusal),
         };
         // For a watch's requests and for WebSockets, which outlive this call.
-        match kind {
-            Kind::Stream => drop(request.extensions_mut().insert(Arc::clone(&self))),
-            Kind::KeepAlive => drop(request.extensions_mut().insert(intake.clone())),
-            _ => {}
+        if matches!(kind, Kind::Stream | Kind::KeepAlive) {
+            request.extensions_mut().insert(intake.clone());
+        }
+        if kind == Kind::Stream {
+            request.extensions_mut().insert(Arc::clone(&self));
         }
         let ((head, body), mut paced) = (request.into_parts(), Paced::new(Arc::clone(&self.lane)));
         // A JSON stream has no length prefixes, so its messages cannot be counted.
@@ -120,17 +118,17 @@ impl Meter {
         if let Err(refusal) = intake.check().and_then(|()| self.check_answer(kind, bytes)) {
             return refuse(refusal);
         }
-        let call = (kind != Kind::Stream).then_some(intake);
-        Response::from_parts(head, self.download(body, call, kind, is_grpc))
+        Response::from_parts(head, self.download(body, Some(intake), kind, is_grpc))
     }
 
-    fn begin(self: &Arc<Self>, kind: Kind, is_stream: bool) -> Result<Intake, Refusal> {
+    fn begin(&self, kind: Kind, is_stream: bool) -> Result<Intake, Refusal> {
         if kind == Kind::Stream {
-            self.admission.check_stream(self.has_many_calls())?;
+            self.admission.check_stream(false)?;
         }
-        let mut intake = match kind == Kind::KeepAlive || kind == Kind::Vital && is_stream {
-            true => self.intake(Budget::VitalStreams),
-            false => self.request_intake(kind),
+        let mut intake = match (kind, is_stream) {
+            (Kind::KeepAlive, _) | (Kind::Vital, true) => self.intake(Budget::VitalStreams),
+            (Kind::Stream, _) => self.intake(Budget::Streams),
+            _ => self.request_intake(kind),
         };
         let bytes = match kind {
             Kind::KeepAlive => KEEP_ALIVE_BYTES,
@@ -169,13 +167,14 @@ impl Meter {
         Upload::new(body, intake, is_grpc, is_stream, turns)
     }
 
-    fn check_answer(self: &Arc<Self>, kind: Kind, bytes: usize) -> Result<(), Refusal> {
+    fn check_answer(&self, kind: Kind, bytes: usize) -> Result<(), Refusal> {
         let admission = &self.admission;
         match kind {
             _ if bytes < COUNTED_BYTES => Ok(()),
             Kind::Read => admission.check_answer(COUNTED_BYTES),
             Kind::Stream => {
-                let is_heavy = self.has_many_calls() || bytes >= LARGE_PIECE_BYTES;
+                let is_heavy = bytes >= LARGE_PIECE_BYTES
+                    || self.footprint.unsent_bytes() >= HEAVY_UNSENT_BYTES;
                 admission.check_stream(is_heavy && admission.has_backlog())
             }
             Kind::Scrape if !self.backlog.is_empty() => admission.check_answer(COUNTED_BYTES),

@@ -1,0 +1,75 @@
+//! Runs admitted work on a blocking thread. A task holds the permit, because a stream is polled
+//! only while its client reads.
+
+use std::sync::Arc;
+
+use quorate_replica::Refusal;
+use quorate_types::Principal;
+use tokio::task::JoinError;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{Admission, ORIGIN, Origin};
+
+/// Runs a stream's long read on a blocking thread, once it is admitted as a range read.
+pub(crate) async fn read_aside<T: Send + 'static>(
+    admission: Arc<Admission>,
+    user: Principal,
+    origin: Origin,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refusal> {
+    let seat = ORIGIN.scope(origin, async move { admission.admit_read(&user).await });
+    run_admitted(seat, work).await
+}
+
+/// Waits for a permit, and holds it while `work` runs on a blocking thread. Both go on if the
+/// returned future is no longer polled.
+pub(crate) async fn run_admitted<P: Send + 'static, T: Send + 'static, E: Send + 'static>(
+    permit: impl Future<Output = Result<P, E>> + Send + 'static,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, E> {
+    let task = tokio::spawn(async move {
+        let permit = permit.await?;
+        let working = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            work()
+        });
+        Ok(join(working).await)
+    });
+    join(AbortOnDropHandle::new(task)).await
+}
+
+async fn join<T>(task: impl Future<Output = Result<T, JoinError>>) -> T {
+    match task.await {
+        Ok(output) => output,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The server stops.
+        Err(_) => std::future::pending().await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stream_that_is_no_longer_polled_keeps_no_seat() {
+        let (admission, user) = crate::admission::tests::start();
+        let admission = Arc::new(admission);
+        let seat = admission.admit_read(&user).await;
+        let mut unread = Box::pin(read_aside(
+            Arc::clone(&admission),
+            user.clone(),
+            Origin::default(),
+            || 7,
+        ));
+        assert!((&mut unread).now_or_never().is_none());
+        while admission.heaviest().is_empty() {
+            tokio::task::yield_now().await;
+        }
+        drop(seat);
+        assert!(admission.admit_read(&user).await.is_ok());
+        assert_eq!(unread.await, Ok(7));
+    }
+}
