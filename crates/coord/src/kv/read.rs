@@ -72,11 +72,10 @@ impl KvStore {
             }
         };
         filter(asked, &mut found);
-        sort(asked, &mut found);
         let more = limit > 0 && found.len() > limit;
-        if more {
-            found.truncate(limit);
-        }
+        let kept = if more { limit } else { found.len() };
+        sort(asked, &mut found, kept);
+        found.truncate(kept);
         let nothing = Value::default();
         let kvs = found
             .into_iter()
@@ -212,15 +211,15 @@ fn filter(asked: &Range, found: &mut Vec<&KeyValue>) {
     }
 }
 
-/// Equal elements stay in key order, in both directions.
-fn sort(asked: &Range, found: &mut [&KeyValue]) {
+/// Puts the first `kept` elements in order. Equal ones are in key order, in both directions.
+fn sort(asked: &Range, found: &mut [&KeyValue], kept: usize) {
     let order = match (asked.sort_order, asked.sort_target) {
         (SortOrder::None, SortTarget::Key) => return,
         // Without an order, a target other than the key means ascending.
         (SortOrder::None, _) => SortOrder::Ascend,
         (order, _) => order,
     };
-    found.sort_by(|a, b| {
+    let compare = |a: &&KeyValue, b: &&KeyValue| {
         let ascending = match asked.sort_target {
             SortTarget::Key => a.key.cmp(&b.key),
             SortTarget::Version => a.version.cmp(&b.version),
@@ -233,7 +232,14 @@ fn sort(asked: &Range, found: &mut [&KeyValue]) {
         } else {
             ascending
         }
-    });
+    };
+    if kept == found.len() {
+        return found.sort_by(compare);
+    }
+    // Selection takes linear time, but is not stable.
+    let then_by_key = |a: &&KeyValue, b: &&KeyValue| compare(a, b).then_with(|| a.key.cmp(&b.key));
+    found.select_nth_unstable_by(kept - 1, then_by_key);
+    found[..kept].sort_by(then_by_key);
 }
 
 #[cfg(test)]
@@ -281,6 +287,36 @@ mod tests {
         };
         let reply = three().range(&counted).unwrap();
         assert_eq!((reply.kvs.len(), reply.more, reply.count), (0, false, 3));
+    }
+
+    #[test]
+    fn a_limit_gives_the_start_of_the_whole_order_also_among_equals() {
+        let texts =
+            Vec::from_iter((0..300).map(|it| [it * 37 % 211, it % 7].map(|it| it.to_string())));
+        let store = filled(&Vec::from_iter(
+            texts.iter().map(|[key, value]| (&**key, &**value)),
+        ));
+        for sort_order in [SortOrder::Ascend, SortOrder::Descend] {
+            for sort_target in [
+                SortTarget::Key,
+                SortTarget::Version,
+                SortTarget::Mod,
+                SortTarget::Value,
+            ] {
+                let first = |limit| {
+                    let asked = Range {
+                        limit,
+                        sort_order,
+                        sort_target,
+                        ..read("0", "\0")
+                    };
+                    store.range(&asked).unwrap().kvs
+                };
+                for limit in [1_u8, 2, 50, 210, 211] {
+                    assert_eq!(first(limit.into()), first(0)[..limit.into()]);
+                }
+            }
+        }
     }
 
     /// As etcd 3.4.23 answered.
