@@ -44,6 +44,7 @@ use self::pressure::Pressure;
 use self::slow_streams::SlowStreams;
 use crate::clock;
 use crate::metrics::Metrics;
+use crate::throttle::Throttle;
 
 /// Memory for the waiting requests of one class.
 const WAITING_BYTES_MAX: u64 = 256 << 20;
@@ -56,7 +57,8 @@ pub(crate) const BULK_ANSWER_BYTES: usize = 1 << 20;
 /// An answer of this size waits for admission, and is encoded on another thread. For smaller ones
 /// the hand-over would take longer than the encoding.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
-/// Smaller answers take less memory than their calls, and are neither counted nor refused.
+/// A smaller answer takes less memory than its call. It is counted only on a stream, where many can
+/// pile up.
 pub(crate) const COUNTED_BYTES: usize = 4 << 10;
 /// While memory is short, counted answers are refused once clients have this much left to read.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
@@ -219,6 +221,7 @@ pub(crate) struct Admission {
     /// All connections' bytes in each [`Budget`].
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
+    stream_warnings: Throttle,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
@@ -244,6 +247,7 @@ impl Admission {
             reserved_bytes: Arc::default(),
             intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
+            stream_warnings: Throttle::default(),
             buckets: Mutex::default(),
             metrics,
         }
@@ -390,14 +394,6 @@ impl Admission {
         match self.memory.pressure() < threshold {
             true => Ok(()),
             false => Err(self.refuse(Class::CatchUps)),
-        }
-    }
-
-    /// Refuses the next part of a range before unread parts take the memory that writes need.
-    pub(crate) fn check_part(&self) -> Result<(), Refusal> {
-        match self.memory.pressure() >= Pressure::Tight && self.has_backlog() {
-            true => Err(self.refuse(Class::CatchUps)),
-            false => Ok(()),
         }
     }
 

@@ -583,3 +583,38 @@ async fn open_streams_are_bounded_before_memory_is_short_and_leave_room_for_othe
     let bulk = put("bulk", VALUE_BYTES);
     assert!(!limited.is_refused("etcdserverpb.KV/Put", bulk).await);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn small_unread_messages_count_too() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let socket = tokio::net::TcpStream::connect(&limited.address).await;
+    let mut builder = h2::client::Builder::new();
+    let builder = builder
+        .initial_window_size(64 << 20)
+        .initial_connection_window_size(64 << 20);
+    let (sender, mut connection) = builder.handshake(socket.unwrap()).await.unwrap();
+    let request = framed(&v3electionpb::LeaderRequest { name: "f".into() });
+    let observe = |_| limited.call(&sender, "v3electionpb.Election/Observe", request.clone());
+    // After this, nothing reads the socket.
+    let _unread = tokio::select! {
+        streams = join_all((0..100).map(observe)) => streams,
+        ended = &mut connection => panic!("{ended:?}"),
+    };
+    let kv = limited.client.kv();
+    for _ in 0..100 {
+        kv.put("f/1", vec![0; 3_500]).await.unwrap();
+    }
+    limited.fill_until_short().await;
+    // Freed memory can end the shortage for a moment.
+    let deadline = std::time::Instant::now() + Duration::from_secs(120);
+    for key in 0.. {
+        if limited.metric("quorate_client_connections_over_limit_total") > 0 {
+            break;
+        }
+        assert!(std::time::Instant::now() < deadline, "it is not closed");
+        let _ = kv.put(format!("new{key}"), vec![0; VALUE_BYTES]).await;
+    }
+    limited.assert_well().await;
+}

@@ -124,6 +124,12 @@ impl Intake {
     }
 
     fn refuse(&self) -> Refusal {
+        // etcd's clients retry a refused watch silently.
+        if matches!(self.budget, Budget::Streams) && self.admission.stream_warnings.allows() {
+            tracing::warn!(
+                "too many streams are open, so new ones are refused: let watches share streams, or raise the memory limit"
+            );
+        }
         self.admission.refuse(match self.budget {
             Budget::VitalStreams | Budget::VitalRequests => Class::VitalWrites,
             Budget::Streams => Class::CatchUps,

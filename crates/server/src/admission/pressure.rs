@@ -13,7 +13,7 @@ pub(super) enum Pressure {
     /// Bulk work is refused. The rest is for snapshots, the kernel's buffers, and what other
     /// servers have admitted.
     Short = 65,
-    /// Peers refuse bulk writes too, and streamed ranges may be ended.
+    /// Peers refuse bulk writes too.
     Tight = 72,
     /// All that adds data is refused.
     Critical = 80,

@@ -10,6 +10,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use super::cgroup::Cgroups;
+use super::pressure::Pressure;
 use crate::api::ApiState;
 use crate::throttle::Throttle;
 
@@ -68,8 +69,11 @@ async fn follow_streams(api: &ApiState) {
         sleep(STREAMS_INTERVAL).await;
         let streams = Arc::clone(&admission.slow_streams);
         streams.note_compacted(api.publisher.version().state.kv().compacted());
+        let are_others_refused =
+            admission.has_backlog() && admission.memory.pressure() >= Pressure::Short;
+        let end_slow = move || streams.end(Instant::now(), are_others_refused);
         if admission.memory.is_half_full()
-            && let Ok(count @ 1..) = spawn_blocking(move || streams.end(Instant::now())).await
+            && let Ok(count @ 1..) = spawn_blocking(end_slow).await
         {
             api.metrics.http_slow_streams.increment(count as u64);
             if warnings.allows() {

@@ -55,12 +55,12 @@ impl Reading {
         }
     }
 
-    /// A client that still reads is spared unless a compaction has happened: after each reset it
-    /// would start the same revision again, and never finish.
-    fn is_too_slow(&self, now: Instant, compacted: u64) -> bool {
+    /// A client that still reads is spared unless a compaction has happened, or others are refused
+    /// for unread answers: after each reset it starts the same revision again.
+    fn is_too_slow(&self, now: Instant, compacted: u64, are_others_refused: bool) -> bool {
         let has_stalled = now >= self.polled_at + LAG_MAX;
-        let is_overtaken = self.lag(now) == LAG_MAX && compacted > self.compacted;
-        self.awaits_client && (has_stalled || is_overtaken)
+        let is_costly = compacted > self.compacted || are_others_refused;
+        self.awaits_client && (has_stalled || self.lag(now) == LAG_MAX && is_costly)
     }
 }
 
@@ -98,13 +98,13 @@ impl SlowStreams {
 
     /// Frees what slow streams hold, which can take long. Their clients get a reset when they read
     /// again. Returns how many there were.
-    pub(super) fn end(&self, now: Instant) -> usize {
+    pub(super) fn end(&self, now: Instant, are_others_refused: bool) -> usize {
         let compacted = self.compacted.load(Relaxed);
         let open = self.open.list();
         let take_body = |stream: Arc<Mutex<Stream>>| {
             // A stream that is being polled is not waiting for its client.
             let mut stream = stream.try_lock().ok()?;
-            (stream.reading).take_if(|it| it.is_too_slow(now, compacted))?;
+            (stream.reading).take_if(|it| it.is_too_slow(now, compacted, are_others_refused))?;
             let reset = Err::<Bytes, _>("this stream is read too slowly");
             let reset = Body::from_stream(futures_util::stream::iter([reset]));
             Some(std::mem::replace(&mut stream.body, reset))
@@ -153,21 +153,22 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[test]
-    fn a_slow_reader_is_ended_only_behind_a_compaction_and_an_idle_one_never() {
+    fn a_slow_reader_is_ended_only_if_it_costs_others_and_an_idle_one_never() {
         let mut now = Instant::now();
         let mut reading = Reading::new(now, 5);
         for _ in 0..60 {
             now += SECOND;
             reading.note_poll(now, true, 5);
         }
-        assert!(!reading.is_too_slow(now + SECOND, 5));
-        assert!(reading.is_too_slow(now + SECOND, 6));
-        assert!(reading.is_too_slow(now + LAG_MAX, 5));
+        assert!(!reading.is_too_slow(now + SECOND, 5, false));
+        assert!(reading.is_too_slow(now + SECOND, 5, true));
+        assert!(reading.is_too_slow(now + SECOND, 6, false));
+        assert!(reading.is_too_slow(now + LAG_MAX, 5, false));
         reading.note_poll(now, false, 6);
         now += 60 * SECOND;
-        assert!(!reading.is_too_slow(now, 6));
+        assert!(!reading.is_too_slow(now, 6, true));
         reading.note_poll(now, true, 6);
-        assert!(!reading.is_too_slow(now + SECOND, 7));
+        assert!(!reading.is_too_slow(now + SECOND, 7, true));
     }
 
     #[test]
@@ -180,7 +181,7 @@ mod tests {
         assert!(idle.next().now_or_never().is_none());
         assert!(matches!(stalled.next().now_or_never(), Some(Some(Ok(_)))));
         let later = Instant::now() + LAG_MAX;
-        assert_eq!([all.end(later), all.end(later)], [1, 0]);
+        assert_eq!([all.end(later, false), all.end(later, false)], [1, 0]);
         assert!(data.is_unique());
         assert!(matches!(stalled.next().now_or_never(), Some(Some(Err(_)))));
         assert!(matches!(stalled.next().now_or_never(), Some(None)));

@@ -96,10 +96,10 @@ impl Turn {
 
     /// Whether the stream may scan a piece. If not, it is in line.
     pub(crate) fn may_scan(&mut self) -> bool {
-        // In a flood, the first pieces alone would take much of the time and the memory.
+        // In a flood, the first pieces alone would take much of the time. Memory is not checked:
+        // a lock's waiter watches from a past revision, and the port counts what it sends.
         if !std::mem::replace(&mut self.is_behind, true)
             && !(self.admission).waits_to_catch_up(&self.user, self.origin.address)
-            && self.admission.check_answer(COUNTED_BYTES).is_ok()
         {
             return true;
         }
@@ -146,7 +146,7 @@ impl Pace {
             self.0.wake.notified().await;
         }
         tokio::task::yield_now().await;
-        self.0.admission.check_part()
+        self.0.admission.check_answer(COUNTED_BYTES)
     }
 }
 
@@ -190,21 +190,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_first_piece_needs_a_turn_only_while_unread_answers_fill_memory() {
+    async fn only_the_first_piece_is_free_while_unread_answers_fill_memory() {
         let (admission, user) = crate::admission::tests::start();
-        let admission = Arc::new(admission);
-        let may_scan =
-            || Turn::new(Arc::clone(&admission), user.clone(), Arc::default()).may_scan();
-        admission.memory.note(850 << 20);
-        assert!(may_scan());
+        admission.memory.note(700 << 20);
         let _unread = admission.unsent(20 << 20);
-        assert!(!may_scan());
+        let mut turn = Turn::new(Arc::new(admission), user, Arc::default());
+        assert_eq!([turn.may_scan(), turn.may_scan()], [true, false]);
     }
 
     #[tokio::test]
     async fn a_range_never_waits_for_memory_but_is_refused_behind_unread_answers() {
         let (admission, user) = crate::admission::tests::start();
-        admission.memory.note(850 << 20);
+        admission.memory.note(680 << 20);
         let mut pace = Pace::new(Arc::new(admission), user);
         for _ in 0..3 {
             let next = timeout(Duration::from_secs(60), pace.next_piece());

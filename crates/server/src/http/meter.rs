@@ -26,6 +26,8 @@ use crate::{access, etcd};
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
 /// What a transaction's comparison or operation takes until it is answered.
 const ENTRY_BYTES: usize = 600;
+/// Small pieces of streams are never refused while their connection has less than this to send.
+const ASSURED_UNSENT_BYTES: usize = 32 << 10;
 /// The streams of a connection with this much left to send are the first to be ended. HTTP/2
 /// buffers less for a single stream.
 const HEAVY_UNSENT_BYTES: usize = 512 << 10;
@@ -170,13 +172,9 @@ impl Meter {
     fn check_answer(&self, kind: Kind, bytes: usize) -> Result<(), Refusal> {
         let admission = &self.admission;
         match kind {
+            Kind::Stream => self.check_piece(bytes),
             _ if bytes < COUNTED_BYTES => Ok(()),
             Kind::Read => admission.check_answer(COUNTED_BYTES),
-            Kind::Stream => {
-                let is_heavy = bytes >= LARGE_PIECE_BYTES
-                    || self.footprint.unsent_bytes() >= HEAVY_UNSENT_BYTES;
-                admission.check_stream(is_heavy && admission.has_backlog())
-            }
             Kind::Scrape if !self.backlog.is_empty() => admission.check_answer(COUNTED_BYTES),
             Kind::Scrape
             | Kind::Vital
@@ -185,6 +183,15 @@ impl Meter {
             | Kind::Release
             | Kind::Other => Ok(()),
         }
+    }
+
+    fn check_piece(&self, bytes: usize) -> Result<(), Refusal> {
+        let unsent_bytes = self.footprint.unsent_bytes();
+        if bytes < COUNTED_BYTES && unsent_bytes < ASSURED_UNSENT_BYTES {
+            return Ok(());
+        }
+        let is_heavy = bytes >= LARGE_PIECE_BYTES || unsent_bytes >= HEAVY_UNSENT_BYTES;
+        (self.admission).check_stream(is_heavy && self.admission.has_backlog())
     }
 
     /// Counts the entries of the current call's request, which grow a hundredfold in decoding.
@@ -322,7 +329,9 @@ impl HttpBody for Download {
             if this.kind != Kind::Stream || this.is_grpc {
                 this.paced.extend_turn();
             }
-            return Poll::Ready(Some(Ok(frame)));
+            if this.kind != Kind::Stream || size == 0 {
+                return Poll::Ready(Some(Ok(frame)));
+            }
         }
         Poll::Ready(Some(match this.meter.check_answer(this.kind, size) {
             Ok(()) => {
