@@ -221,6 +221,8 @@ pub(crate) struct Admission {
     /// All connections' bytes in each [`Budget`].
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
+    /// Events that streams have read from the history, and not yet sent.
+    old_event_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
@@ -247,6 +249,7 @@ impl Admission {
             reserved_bytes: Arc::default(),
             intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
+            old_event_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
             buckets: Mutex::default(),
             metrics,
@@ -397,6 +400,15 @@ impl Admission {
         }
     }
 
+    /// Refuses a streamed range's list of keys well before memory is short, since that would end
+    /// the ranges under way.
+    pub(crate) fn check_key_list(&self, bytes: usize) -> Result<(), Refusal> {
+        match bytes >= LARGE_BYTES && self.has_backlog() && self.memory.is_half_full() {
+            true => Err(self.refuse(Class::RangeReads)),
+            false => Ok(()),
+        }
+    }
+
     /// Counts an answer as unread by its client.
     pub(crate) fn unsent(&self, bytes: usize) -> Counted {
         Counted::add(&self.memory.unsent, bytes)
@@ -428,8 +440,14 @@ impl Admission {
         }
     }
 
+    fn has_room_for_old_events(&self) -> bool {
+        self.old_event_bytes.load(Ordering::Relaxed) < self.memory.request_budget()
+    }
+
     fn may_catch_up(&self) -> bool {
-        self.check_answer(COUNTED_BYTES).is_ok() && self.memory.pressure() < Pressure::Critical
+        self.has_room_for_old_events()
+            && self.check_answer(COUNTED_BYTES).is_ok()
+            && self.memory.pressure() < Pressure::Critical
     }
 
     /// Whether this caller's connection has streams that wait for a turn to catch up.
@@ -445,6 +463,8 @@ impl Admission {
         loop {
             if has_memory(self)
                 && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
+                // Those ahead of it in the queue may have taken the room.
+                && has_memory(self)
             {
                 return seat;
             }
@@ -663,6 +683,16 @@ mod tests {
         assert!(admission.check_answer(COUNTED_BYTES - 1).is_ok());
         drop(unread);
         assert!(admission.check_answer(LARGE_BYTES).is_ok());
+    }
+
+    #[test]
+    fn new_ranges_are_refused_before_those_under_way() {
+        let (admission, _) = start();
+        let _under_way = admission.unsent(UNSENT_BYTES_MAX);
+        assert!(admission.check_key_list(LARGE_BYTES).is_ok());
+        admission.memory.note(550 << 20);
+        assert!(admission.check_key_list(LARGE_BYTES).is_err());
+        assert!(admission.check_answer(COUNTED_BYTES).is_ok());
     }
 
     #[test]

@@ -33,6 +33,14 @@ pub struct KvCaught {
     pub(super) found: BTreeMap<WatchKey, Vec<Arc<KvEvent>>>,
 }
 
+impl KvCaught {
+    /// The most memory that its events take. No other stream shares them.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        self.found.values().map(Vec::len).sum::<usize>() * EVENT_BYTES
+    }
+}
+
 /// Where the histories of users' keys and of Quorate's own begin.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Compacted {

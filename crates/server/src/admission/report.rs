@@ -62,7 +62,7 @@ async fn follow_memory(api: &ApiState) {
     }
 }
 
-/// Ends the streams of slow readers once memory is half full.
+/// Ends the streams of slow readers once memory is half full, or others cannot catch up.
 async fn follow_streams(api: &ApiState) {
     let (admission, warnings) = (&api.calls.admission, Throttle::default());
     loop {
@@ -72,7 +72,7 @@ async fn follow_streams(api: &ApiState) {
         let are_others_refused =
             admission.has_backlog() && admission.memory.pressure() >= Pressure::Short;
         let end_slow = move || streams.end(Instant::now(), are_others_refused);
-        if admission.memory.is_half_full()
+        if (admission.memory.is_half_full() || !admission.has_room_for_old_events())
             && let Ok(count @ 1..) = spawn_blocking(end_slow).await
         {
             api.metrics.http_slow_streams.increment(count as u64);

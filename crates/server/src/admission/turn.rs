@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::blocking::read_aside;
-use super::{Admission, COUNTED_BYTES, ORIGIN, Origin};
+use super::{Admission, COUNTED_BYTES, Counted, ORIGIN, Origin};
 
 const TURN: Duration = Duration::from_secs(2);
 /// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
@@ -96,8 +96,7 @@ impl Turn {
 
     /// Whether the stream may scan a piece. If not, it is in line.
     pub(crate) fn may_scan(&mut self) -> bool {
-        // In a flood, the first pieces alone would take much of the time. Memory is not checked:
-        // a lock's waiter watches from a past revision, and the port counts what it sends.
+        // In a flood, the first pieces alone would take much of the time.
         if !std::mem::replace(&mut self.is_behind, true)
             && !(self.admission).waits_to_catch_up(&self.user, self.origin.address)
         {
@@ -109,6 +108,14 @@ impl Turn {
         }
         self.line_up();
         false
+    }
+
+    /// Counts a scanned piece's events until they are sent. After `None`, drop the piece and wait
+    /// for a turn. A few events always pass, since a lock's waiter watches from a past revision.
+    pub(crate) fn count_piece(&self, bytes: usize) -> Option<Counted> {
+        let is_in_turn = self.asked.is_some();
+        (is_in_turn || bytes < COUNTED_BYTES || self.admission.has_room_for_old_events())
+            .then(|| Counted::add(&self.admission.old_event_bytes, bytes))
     }
 
     fn line_up(&mut self) {
@@ -196,6 +203,17 @@ mod tests {
         let _unread = admission.unsent(20 << 20);
         let mut turn = Turn::new(Arc::new(admission), user, Arc::default());
         assert_eq!([turn.may_scan(), turn.may_scan()], [true, false]);
+    }
+
+    #[test]
+    fn first_pieces_share_a_budget_that_a_few_events_may_exceed() {
+        let (admission, user) = crate::admission::tests::start();
+        let turn = Turn::new(Arc::new(admission), user, Arc::default());
+        let held = Vec::from_iter((0..1_000).filter_map(|_| turn.count_piece(1 << 20)));
+        assert_eq!(held.len(), 256);
+        assert!(turn.count_piece(1_000).is_some() && !turn.admission.may_catch_up());
+        drop(held);
+        assert!(turn.admission.may_catch_up());
     }
 
     #[tokio::test]

@@ -154,6 +154,9 @@ impl Kv for Etcd {
         );
         let (parts, bytes) = read.await?.into_inner();
         let admission = Arc::clone(&self.api.calls.admission);
+        admission
+            .check_key_list(bytes)
+            .map_err(errors::of_refused_stream)?;
         // The list of keys takes its memory until the stream ends.
         let unsent = admission.unsent(bytes);
         let pace = Pace::new(admission, caller.sharer());

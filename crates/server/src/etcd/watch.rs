@@ -86,7 +86,10 @@ struct Telling {
 impl Telling {
     async fn next(&mut self) -> Result<Answer, Status> {
         loop {
-            if let Some(part) = self.parts.pop_front() {
+            if let Some(mut part) = self.parts.pop_front() {
+                if self.parts.is_empty() && self.notices.len() == 0 {
+                    part.piece_memory = self.reader.take_memory();
+                }
                 return Ok(part);
             }
             if let Some(notice) = self.notices.next() {

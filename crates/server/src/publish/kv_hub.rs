@@ -197,6 +197,7 @@ impl KvHub {
         let reader = KvReader {
             stream: Arc::clone(&stream),
             catch_up: None,
+            piece_memory: None,
             lacks_memory_since: None,
             turn: Turn::new(Arc::clone(&self.admission), user, Arc::clone(&stream.wake)),
         };
@@ -245,11 +246,6 @@ impl KvStream {
         self.with(|watches, _| watches.tick_progress(self.id));
     }
 
-    fn catch_up(&self, catch_up: KvCatchUp) -> Vec<KvNotice> {
-        let caught = catch_up.scan(self.hub.publisher.version().state.kv());
-        self.hub.lock().settle(caught)
-    }
-
     /// Catches up with a large revision. `None` if memory is lacking, unless it may give up.
     /// The notices count as unsent, since the client may have stopped reading.
     fn catch_up_large(
@@ -261,7 +257,8 @@ impl KvStream {
         let store = version.state.kv();
         let Some(revision) = catch_up.large_revision(store) else {
             // It was compacted meanwhile.
-            return Some((self.catch_up(catch_up), None));
+            let caught = catch_up.scan(store);
+            return Some((self.hub.lock().settle(caught), None));
         };
         // For all watches, or else for the oldest alone.
         let mut reserve = |room| admission.reserve(catch_up.fit(store, revision, room));
@@ -310,11 +307,27 @@ pub(crate) struct KvReader {
     stream: Arc<KvStream>,
     /// The next scan of old changes, to run once the last notices were sent.
     catch_up: Option<KvCatchUp>,
+    piece_memory: Option<Counted>,
     lacks_memory_since: Option<Instant>,
     turn: Turn,
 }
 
 impl KvReader {
+    fn catch_up(&mut self, catch_up: KvCatchUp) -> Vec<KvNotice> {
+        let hub = &self.stream.hub;
+        let caught = catch_up.scan(hub.publisher.version().state.kv());
+        self.piece_memory = self.turn.count_piece(caught.memory_bytes());
+        match self.piece_memory {
+            Some(_) => hub.lock().settle(caught),
+            None => Vec::new(),
+        }
+    }
+
+    /// The memory of the last notices, if they are from the history. Keep it until they are sent.
+    pub(crate) fn take_memory(&mut self) -> Option<Counted> {
+        self.piece_memory.take()
+    }
+
     /// Reads a large revision as a range read: admitted, and on a blocking thread.
     async fn catch_up_aside(&mut self, catch_up: KvCatchUp) -> Vec<KvNotice> {
         let stream = Arc::clone(&self.stream);
@@ -343,7 +356,7 @@ impl KvReader {
                 let large = catch_up.large_revision(stream.hub.publisher.version().state.kv());
                 let notices = match large {
                     Some(_) => self.catch_up_aside(catch_up).await,
-                    None => stream.catch_up(catch_up),
+                    None => self.catch_up(catch_up),
                 };
                 // Let other tasks run between two pieces.
                 tokio::task::yield_now().await;
@@ -351,6 +364,7 @@ impl KvReader {
                     return notices;
                 }
             }
+            self.piece_memory = None;
             let taken = stream.hub.lock().take(stream.id);
             stream.room.notify_one();
             if taken.catch_up.is_none() {

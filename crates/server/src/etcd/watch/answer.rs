@@ -13,6 +13,7 @@ use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
 use tokio::runtime::Handle;
 use tonic::Status;
 
+use crate::admission::Counted;
 use crate::etcd::{MESSAGE_BYTES_MAX, convert};
 
 /// What gRPC puts before a message: a flag and the length.
@@ -41,6 +42,8 @@ pub(super) struct Answer {
     head: pb::WatchResponse,
     events: Events,
     size_bytes: usize,
+    /// Set in the last message of a piece from the history. It counts that piece's events.
+    pub(super) piece_memory: Option<Counted>,
 }
 
 /// The events of a message. Many are freed on a blocking thread.
@@ -139,6 +142,7 @@ impl Answer {
             size_bytes: head.encoded_len() + events_bytes,
             head,
             events: Events(events),
+            piece_memory: None,
         }
     }
 

@@ -132,7 +132,7 @@ struct Sending {
     /// Set if the messages go to the JSON gateway.
     gateway: Option<Mailbox>,
     admission: Arc<Admission>,
-    /// Counts large revisions in `pieces`.
+    /// Counts large revisions and old events in `pieces`.
     unsent: Vec<Counted>,
 }
 
@@ -146,6 +146,7 @@ impl Sending {
             } else if let bytes @ 1.. = answer.own_memory() {
                 self.unsent.push(self.admission.unsent(bytes));
             }
+            self.unsent.extend(answer.piece_memory.take());
             self.pieces.push(answer)?;
         }
         Ok(())
