@@ -440,12 +440,19 @@ impl Admission {
         }
     }
 
-    fn has_room_for_old_events(&self) -> bool {
-        self.old_event_bytes.load(Ordering::Relaxed) < self.memory.request_budget()
+    /// As with [requests](intake), a connection may hold as much as all leave free.
+    fn has_room_for_old_events(&self, connection_bytes: &AtomicUsize) -> bool {
+        let total = self.old_event_bytes.load(Ordering::Relaxed);
+        connection_bytes.load(Ordering::Relaxed) + total < self.memory.request_budget()
     }
 
-    fn may_catch_up(&self) -> bool {
-        self.has_room_for_old_events()
+    /// Whether so many old events are unsent that a connection can be at the end of its share.
+    fn has_many_old_events(&self) -> bool {
+        self.old_event_bytes.load(Ordering::Relaxed) >= self.memory.request_budget() / 2
+    }
+
+    fn may_catch_up(&self, connection_bytes: &AtomicUsize) -> bool {
+        self.has_room_for_old_events(connection_bytes)
             && self.check_answer(COUNTED_BYTES).is_ok()
             && self.memory.pressure() < Pressure::Critical
     }
@@ -458,13 +465,13 @@ impl Admission {
 
     /// Waits until a stream may catch up. It cannot be refused, so it lines up again after a pause.
     /// The pause grows, which gives most turns to those that can still finish in time.
-    async fn admit_catch_up(&self, user: &Principal, has_memory: fn(&Self) -> bool) -> Seat {
+    async fn admit_catch_up(&self, user: &Principal, has_memory: impl Fn() -> bool) -> Seat {
         let mut pause = CATCH_UP_PAUSE_MIN;
         loop {
-            if has_memory(self)
+            if has_memory()
                 && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
                 // Those ahead of it in the queue may have taken the room.
-                && has_memory(self)
+                && has_memory()
             {
                 return seat;
             }

@@ -34,10 +34,13 @@ pub struct KvCaught {
 }
 
 impl KvCaught {
-    /// The most memory that its events take. No other stream shares them.
+    /// The memory of its events. The watches of one stream share them, but no other stream does.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
-        self.found.values().map(Vec::len).sum::<usize>() * EVENT_BYTES
+        let share = |event: &Arc<KvEvent>| {
+            EVENT_BYTES / Arc::strong_count(event) + size_of::<Arc<KvEvent>>()
+        };
+        self.found.values().flatten().map(share).sum()
     }
 }
 

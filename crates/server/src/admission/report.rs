@@ -72,7 +72,7 @@ async fn follow_streams(api: &ApiState) {
         let are_others_refused =
             admission.has_backlog() && admission.memory.pressure() >= Pressure::Short;
         let end_slow = move || streams.end(Instant::now(), are_others_refused);
-        if (admission.memory.is_half_full() || !admission.has_room_for_old_events())
+        if (admission.memory.is_half_full() || admission.has_many_old_events())
             && let Ok(count @ 1..) = spawn_blocking(end_slow).await
         {
             api.metrics.http_slow_streams.increment(count as u64);

@@ -5,7 +5,7 @@
 //! itself: a task does that for it.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use quorate_replica::Refusal;
@@ -15,6 +15,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::blocking::read_aside;
+use super::footprint::Footprint;
 use super::{Admission, COUNTED_BYTES, Counted, ORIGIN, Origin};
 
 const TURN: Duration = Duration::from_secs(2);
@@ -24,13 +25,18 @@ const ASSUMED_TIMEOUT: Duration = Duration::from_secs(1);
 /// A turn ends early if no piece was asked for in this time: its client reads slowly.
 const IDLE_MAX: Duration = Duration::from_millis(100);
 
+/// Counts a piece's events for the server and for their connection, until it is dropped.
+pub(crate) type PieceMemory = [Counted; 2];
+
 /// One stream's right to read old changes.
 pub(crate) struct Turn {
     admission: Arc<Admission>,
     user: Principal,
     origin: Origin,
     wake: Arc<Notify>,
-    has_memory: fn(&Admission) -> bool,
+    /// The unsent old events of all streams on this one's connection.
+    connection_bytes: Arc<AtomicUsize>,
+    has_memory: fn(&Admission, &AtomicUsize) -> bool,
     /// Whether the stream has had the one piece that needs no turn.
     is_behind: bool,
     /// The task that acquires and holds this stream's seat.
@@ -54,6 +60,8 @@ impl Turn {
                 ..ORIGIN.try_get().unwrap_or_default()
             },
             wake,
+            connection_bytes: Footprint::current()
+                .map_or_else(Arc::default, |it| Arc::clone(&it.old_event_bytes)),
             has_memory: Admission::may_catch_up,
             is_behind: false,
             asked: None,
@@ -64,7 +72,7 @@ impl Turn {
     /// wait for memory. The port counts each piece.
     fn for_sending(admission: Arc<Admission>, user: Principal) -> Self {
         Self {
-            has_memory: |_| true,
+            has_memory: |_, _| true,
             ..Self::new(admission, user, Arc::default())
         }
     }
@@ -80,7 +88,8 @@ impl Turn {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
         let admission = Arc::clone(&self.admission);
-        let work = move || admission.may_catch_up().then(work);
+        let connection_bytes = Arc::clone(&self.connection_bytes);
+        let work = move || admission.may_catch_up(&connection_bytes).then(work);
         let read = read_aside(
             Arc::clone(&self.admission),
             self.user.clone(),
@@ -112,17 +121,23 @@ impl Turn {
 
     /// Counts a scanned piece's events until they are sent. After `None`, drop the piece and wait
     /// for a turn. A few events always pass, since a lock's waiter watches from a past revision.
-    pub(crate) fn count_piece(&self, bytes: usize) -> Option<Counted> {
+    pub(crate) fn count_piece(&self, bytes: usize) -> Option<PieceMemory> {
         let is_in_turn = self.asked.is_some();
-        (is_in_turn || bytes < COUNTED_BYTES || self.admission.has_room_for_old_events())
-            .then(|| Counted::add(&self.admission.old_event_bytes, bytes))
+        let has_room = self
+            .admission
+            .has_room_for_old_events(&self.connection_bytes);
+        let totals = [&self.admission.old_event_bytes, &self.connection_bytes];
+        (is_in_turn || has_room || bytes < COUNTED_BYTES)
+            .then(|| totals.map(|it| Counted::add(it, bytes)))
     }
 
     fn line_up(&mut self) {
         let (admission, user) = (Arc::clone(&self.admission), self.user.clone());
         let (wake, progress) = (Arc::clone(&self.wake), Arc::<Progress>::default());
         let (shared, has_memory) = (Arc::clone(&progress), self.has_memory);
+        let connection_bytes = Arc::clone(&self.connection_bytes);
         let task = tokio::spawn(ORIGIN.scope(self.origin, async move {
+            let has_memory = || has_memory(&admission, &connection_bytes);
             let _seat = admission.admit_catch_up(&user, has_memory).await;
             shared.has_begun.store(true, Ordering::Release);
             wake.notify_one();
@@ -208,12 +223,18 @@ mod tests {
     #[test]
     fn first_pieces_share_a_budget_that_a_few_events_may_exceed() {
         let (admission, user) = crate::admission::tests::start();
-        let turn = Turn::new(Arc::new(admission), user, Arc::default());
-        let held = Vec::from_iter((0..1_000).filter_map(|_| turn.count_piece(1 << 20)));
-        assert_eq!(held.len(), 256);
-        assert!(turn.count_piece(1_000).is_some() && !turn.admission.may_catch_up());
-        drop(held);
-        assert!(turn.admission.may_catch_up());
+        let admission = Arc::new(admission);
+        let connect = || Turn::new(Arc::clone(&admission), user.clone(), Arc::default());
+        let fill =
+            |turn: Turn| Vec::from_iter((0..1_000).filter_map(|_| turn.count_piece(1 << 20)));
+        let may_catch_up = || admission.may_catch_up(&AtomicUsize::new(0));
+        let first = fill(connect());
+        assert!(first.len() == 128 && may_catch_up() && admission.has_many_old_events());
+        let others = Vec::from_iter((0..20).flat_map(|_| fill(connect())));
+        assert!(others.len() == 128 && !may_catch_up());
+        assert!(connect().count_piece(1_000).is_some());
+        drop(first);
+        assert!(may_catch_up());
     }
 
     #[tokio::test]

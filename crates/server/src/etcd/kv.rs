@@ -163,11 +163,13 @@ impl Kv for Etcd {
         let sending = Some((parts, pace, unsent));
         let parts = futures_util::stream::unfold(sending, async |sending| {
             let (mut parts, mut pace, unsent) = sending?;
+            // A part is a copy, so it is built only in its turn.
+            if let Err(refusal) = pace.next_piece().await {
+                return Some((Err(errors::of_refused_stream(refusal)), None));
+            }
             let part = parts.next()?;
-            Some(match pace.next_piece().await {
-                Ok(()) => (Ok(part), Some((parts, pace, unsent))),
-                Err(refusal) => (Err(errors::of_refused_stream(refusal)), None),
-            })
+            let is_last = (part.range_response.as_ref()).is_some_and(|it| it.header.is_some());
+            Some((Ok(part), (!is_last).then_some((parts, pace, unsent))))
         });
         Ok(Response::new(Box::pin(parts)))
     }

@@ -14,7 +14,7 @@ use quorate_replica::{
 use quorate_types::Principal;
 use tokio::sync::Notify;
 
-use crate::admission::turn::Turn;
+use crate::admission::turn::{PieceMemory, Turn};
 use crate::admission::{Admission, Counted};
 use crate::http::pacer::yield_to_ready;
 use crate::metrics::Metrics;
@@ -307,7 +307,7 @@ pub(crate) struct KvReader {
     stream: Arc<KvStream>,
     /// The next scan of old changes, to run once the last notices were sent.
     catch_up: Option<KvCatchUp>,
-    piece_memory: Option<Counted>,
+    piece_memory: Option<PieceMemory>,
     lacks_memory_since: Option<Instant>,
     turn: Turn,
 }
@@ -324,7 +324,7 @@ impl KvReader {
     }
 
     /// The memory of the last notices, if they are from the history. Keep it until they are sent.
-    pub(crate) fn take_memory(&mut self) -> Option<Counted> {
+    pub(crate) fn take_memory(&mut self) -> Option<PieceMemory> {
         self.piece_memory.take()
     }
 

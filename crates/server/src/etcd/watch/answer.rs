@@ -13,7 +13,7 @@ use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
 use tokio::runtime::Handle;
 use tonic::Status;
 
-use crate::admission::Counted;
+use crate::admission::turn::PieceMemory;
 use crate::etcd::{MESSAGE_BYTES_MAX, convert};
 
 /// What gRPC puts before a message: a flag and the length.
@@ -43,7 +43,7 @@ pub(super) struct Answer {
     events: Events,
     size_bytes: usize,
     /// Set in the last message of a piece from the history. It counts that piece's events.
-    pub(super) piece_memory: Option<Counted>,
+    pub(super) piece_memory: Option<PieceMemory>,
 }
 
 /// The events of a message. Many are freed on a blocking thread.

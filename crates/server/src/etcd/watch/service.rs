@@ -146,7 +146,8 @@ impl Sending {
             } else if let bytes @ 1.. = answer.own_memory() {
                 self.unsent.push(self.admission.unsent(bytes));
             }
-            self.unsent.extend(answer.piece_memory.take());
+            self.unsent
+                .extend(answer.piece_memory.take().into_iter().flatten());
             self.pieces.push(answer)?;
         }
         Ok(())
