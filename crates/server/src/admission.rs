@@ -13,6 +13,7 @@ mod intake;
 mod lag;
 pub(crate) mod memory;
 mod pressure;
+pub(crate) mod read_ahead;
 mod registry;
 pub(crate) mod report;
 mod slow_streams;
@@ -221,8 +222,6 @@ pub(crate) struct Admission {
     /// All connections' bytes in each [`Budget`].
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
-    /// Events that streams have read from the history, and not yet sent.
-    old_event_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
@@ -249,7 +248,6 @@ impl Admission {
             reserved_bytes: Arc::default(),
             intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
-            old_event_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
             buckets: Mutex::default(),
             metrics,
@@ -400,15 +398,6 @@ impl Admission {
         }
     }
 
-    /// Refuses a streamed range's list of keys well before memory is short, since that would end
-    /// the ranges under way.
-    pub(crate) fn check_key_list(&self, bytes: usize) -> Result<(), Refusal> {
-        match bytes >= LARGE_BYTES && self.has_backlog() && self.memory.is_half_full() {
-            true => Err(self.refuse(Class::RangeReads)),
-            false => Ok(()),
-        }
-    }
-
     /// Counts an answer as unread by its client.
     pub(crate) fn unsent(&self, bytes: usize) -> Counted {
         Counted::add(&self.memory.unsent, bytes)
@@ -440,23 +429,6 @@ impl Admission {
         }
     }
 
-    /// As with [requests](intake), a connection may hold as much as all leave free.
-    fn has_room_for_old_events(&self, connection_bytes: &AtomicUsize) -> bool {
-        let total = self.old_event_bytes.load(Ordering::Relaxed);
-        connection_bytes.load(Ordering::Relaxed) + total < self.memory.request_budget()
-    }
-
-    /// Whether so many old events are unsent that a connection can be at the end of its share.
-    fn has_many_old_events(&self) -> bool {
-        self.old_event_bytes.load(Ordering::Relaxed) >= self.memory.request_budget() / 2
-    }
-
-    fn may_catch_up(&self, connection_bytes: &AtomicUsize) -> bool {
-        self.has_room_for_old_events(connection_bytes)
-            && self.check_answer(COUNTED_BYTES).is_ok()
-            && self.memory.pressure() < Pressure::Critical
-    }
-
     /// Whether this caller's connection has streams that wait for a turn to catch up.
     fn waits_to_catch_up(&self, user: &Principal, address: Option<SocketAddr>) -> bool {
         let queue = self.shares[Class::CatchUps as usize].lock();
@@ -465,14 +437,10 @@ impl Admission {
 
     /// Waits until a stream may catch up. It cannot be refused, so it lines up again after a pause.
     /// The pause grows, which gives most turns to those that can still finish in time.
-    async fn admit_catch_up(&self, user: &Principal, has_memory: impl Fn() -> bool) -> Seat {
+    async fn admit_catch_up(&self, user: &Principal) -> Seat {
         let mut pause = CATCH_UP_PAUSE_MIN;
         loop {
-            if has_memory()
-                && let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await
-                // Those ahead of it in the queue may have taken the room.
-                && has_memory()
-            {
+            if let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await {
                 return seat;
             }
             tokio::time::sleep(pause).await;
@@ -690,16 +658,6 @@ mod tests {
         assert!(admission.check_answer(COUNTED_BYTES - 1).is_ok());
         drop(unread);
         assert!(admission.check_answer(LARGE_BYTES).is_ok());
-    }
-
-    #[test]
-    fn new_ranges_are_refused_before_those_under_way() {
-        let (admission, _) = start();
-        let _under_way = admission.unsent(UNSENT_BYTES_MAX);
-        assert!(admission.check_key_list(LARGE_BYTES).is_ok());
-        admission.memory.note(550 << 20);
-        assert!(admission.check_key_list(LARGE_BYTES).is_err());
-        assert!(admission.check_answer(COUNTED_BYTES).is_ok());
     }
 
     #[test]

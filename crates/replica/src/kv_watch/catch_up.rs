@@ -13,6 +13,8 @@ use super::{Filter, KvEvent, KvLog, KvStreamId, KvWatchLimits, WatchKey};
 /// An event with its counts of references, its place in a list that doubles, and the allocator's
 /// rounding. Keys and values are shared with the key space.
 const EVENT_BYTES: usize = size_of::<KvEvent>() + 64;
+/// A stream encodes about this much at a time.
+const ENCODED_BYTES_MAX: usize = 64 << 10;
 
 /// Watches of a stream that were behind when it called [`take`](super::KvWatches::take).
 #[derive(Debug)]
@@ -34,13 +36,15 @@ pub struct KvCaught {
 }
 
 impl KvCaught {
-    /// The memory of its events. The watches of one stream share them, but no other stream does.
+    /// The memory that sending its events takes. An event that several watches share counts once.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
-        let share = |event: &Arc<KvEvent>| {
-            EVENT_BYTES / Arc::strong_count(event) + size_of::<Arc<KvEvent>>()
-        };
-        self.found.values().flatten().map(share).sum()
+        let (mut held, mut encoded) = (0, 0);
+        for event in self.found.values().flatten() {
+            held += EVENT_BYTES / Arc::strong_count(event) + size_of::<Arc<KvEvent>>();
+            encoded += event.size_bytes();
+        }
+        held + encoded.min(ENCODED_BYTES_MAX)
     }
 }
 

@@ -56,7 +56,6 @@ impl Footprints {
             calls: Arc::default(),
             unread: Unread::default(),
             intake_bytes: Default::default(),
-            old_event_bytes: Arc::default(),
             evicted: CancellationToken::new(),
         })
     }
@@ -106,8 +105,6 @@ pub(crate) struct Footprint {
     unread: Unread,
     /// This connection's bytes in each [`Budget`].
     intake_bytes: [Arc<AtomicUsize>; Budget::COUNT],
-    /// Events that its streams have read from the history, and not yet sent.
-    pub(super) old_event_bytes: Arc<AtomicUsize>,
     /// Cancelled when the connection has to close.
     pub(crate) evicted: CancellationToken,
 }

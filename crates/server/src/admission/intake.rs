@@ -1,4 +1,4 @@
-//! The memory of requests, from their first byte until their answer has been sent.
+//! The memory of calls, from their first byte until their answer has been sent.
 //!
 //! A connection may hold as much as all leave free (Choudhury and Hahne's dynamic threshold). So
 //! one gets half of the budget, many get equal parts, and a smaller caller always finds room.
@@ -24,6 +24,16 @@ const ASSURED_STREAM_BYTES: usize = 128 << 10;
 const RENEWAL_BYTES: usize = 1 << 10;
 
 impl Admission {
+    /// Whether a connection that holds `own_bytes` of a budget holds no more than is still free.
+    pub(super) fn is_within_share(&self, budget: Budget, own_bytes: usize) -> bool {
+        let bytes_max = match budget {
+            Budget::VitalStreams if self.is_at_limit() => 0,
+            Budget::VitalStreams => self.memory.stream_budget(),
+            _ => self.memory.request_budget(),
+        };
+        own_bytes + self.intake_bytes[budget as usize].load(Relaxed) <= bytes_max
+    }
+
     fn can_decode(&self, bytes: usize) -> bool {
         !(self.memory).is_at_limit_with(bytes as u64 * (1 + DECODED_COPIES))
     }
@@ -53,6 +63,12 @@ pub(crate) enum Budget {
     /// Open watches and other streams of answers. They all grow at once when events arrive, so
     /// their number must be bounded before memory is short.
     Streams,
+    /// Bounded pieces of the history that watches have [read ahead](super::read_ahead).
+    OldEvents,
+    /// The events of large revisions, which are read whole. One may exceed the budget.
+    LargeRevisions,
+    /// The keys that streamed ranges have yet to send.
+    KeyLists,
     /// Calls that wait for a lock, and may do so for hours.
     Waiters,
     /// Calls that may release a lock.
@@ -90,26 +106,24 @@ impl Intake {
         &self.admission.intake_bytes[self.budget as usize]
     }
 
+    /// Counts more bytes, whether or not they fit.
+    pub(super) fn add(&mut self, bytes: usize) {
+        self.bytes += bytes;
+        self.connection_bytes.fetch_add(bytes, Relaxed);
+        self.total_bytes().fetch_add(bytes, Relaxed);
+    }
+
     /// Drop the intake after a refusal.
     pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Refusal> {
         let more = bytes.saturating_sub(self.bytes);
-        self.bytes += more;
-        let own = self.connection_bytes.fetch_add(more, Relaxed) + more;
-        let total = self.total_bytes().fetch_add(more, Relaxed) + more;
+        self.add(more);
+        let own = self.connection_bytes.load(Relaxed);
         let assured_bytes = match self.budget {
             Budget::Streams => ASSURED_STREAM_BYTES,
             _ => ASSURED_BYTES,
         };
-        if more == 0 || own <= assured_bytes {
-            return Ok(());
-        }
-        let memory = &self.admission.memory;
-        let bytes_max = match self.budget {
-            Budget::VitalStreams if memory.is_at_limit_with(0) => 0,
-            Budget::VitalStreams => memory.stream_budget(),
-            _ => memory.request_budget(),
-        };
-        match own + total <= bytes_max {
+        match more == 0 || own <= assured_bytes || self.admission.is_within_share(self.budget, own)
+        {
             true => Ok(()),
             false => Err(self.refuse()),
         }
@@ -132,7 +146,9 @@ impl Intake {
         }
         self.admission.refuse(match self.budget {
             Budget::VitalStreams | Budget::VitalRequests => Class::VitalWrites,
-            Budget::Streams => Class::CatchUps,
+            Budget::Streams | Budget::OldEvents | Budget::LargeRevisions | Budget::KeyLists => {
+                Class::CatchUps
+            }
             Budget::Other if self.bytes > ASSURED_BYTES => Class::BulkWrites,
             Budget::Waiters | Budget::Releases | Budget::Other => Class::Writes,
         })

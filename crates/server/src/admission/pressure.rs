@@ -13,7 +13,7 @@ pub(super) enum Pressure {
     /// Bulk work is refused. The rest is for snapshots, the kernel's buffers, and what other
     /// servers have admitted.
     Short = 65,
-    /// Peers refuse bulk writes too.
+    /// Peers refuse bulk writes too. Streams that are far behind are reset.
     Tight = 72,
     /// All that adds data is refused.
     Critical = 80,

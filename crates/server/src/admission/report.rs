@@ -69,10 +69,11 @@ async fn follow_streams(api: &ApiState) {
         sleep(STREAMS_INTERVAL).await;
         let streams = Arc::clone(&admission.slow_streams);
         streams.note_compacted(api.publisher.version().state.kv().compacted());
+        let pressure = admission.memory.pressure();
         let are_others_refused =
-            admission.has_backlog() && admission.memory.pressure() >= Pressure::Short;
+            pressure >= Pressure::Tight || pressure >= Pressure::Short && admission.has_backlog();
         let end_slow = move || streams.end(Instant::now(), are_others_refused);
-        if (admission.memory.is_half_full() || admission.has_many_old_events())
+        if (admission.memory.is_half_full() || admission.is_read_ahead_scarce())
             && let Ok(count @ 1..) = spawn_blocking(end_slow).await
         {
             api.metrics.http_slow_streams.increment(count as u64);

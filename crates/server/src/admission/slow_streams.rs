@@ -1,4 +1,4 @@
-//! Ends the streams of slow readers to free their memory (docs/guides/memory.md#answers).
+//! Ends the streams of slow readers to free their memory (docs/guides/memory.md#streams).
 //!
 //! A stream shares its values, or a whole version, with the state, so no budget counts them. But
 //! after a compaction it may be their only holder. It cannot give them up itself, since it is
@@ -55,8 +55,8 @@ impl Reading {
         }
     }
 
-    /// A client that still reads is spared unless a compaction has happened, or others are refused
-    /// for unread answers: after each reset it starts the same revision again.
+    /// A stalled client is always too slow. One that lags is spared while its memory is not needed,
+    /// because a reset makes it read the same revision or snapshot again.
     fn is_too_slow(&self, now: Instant, compacted: u64, are_others_refused: bool) -> bool {
         let has_stalled = now >= self.polled_at + LAG_MAX;
         let is_costly = compacted > self.compacted || are_others_refused;

@@ -5,7 +5,7 @@
 //! itself: a task does that for it.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorate_replica::Refusal;
@@ -15,8 +15,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::blocking::read_aside;
-use super::footprint::Footprint;
-use super::{Admission, COUNTED_BYTES, Counted, ORIGIN, Origin};
+use super::{Admission, COUNTED_BYTES, ORIGIN, Origin};
 
 const TURN: Duration = Duration::from_secs(2);
 /// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
@@ -25,18 +24,12 @@ const ASSUMED_TIMEOUT: Duration = Duration::from_secs(1);
 /// A turn ends early if no piece was asked for in this time: its client reads slowly.
 const IDLE_MAX: Duration = Duration::from_millis(100);
 
-/// Counts a piece's events for the server and for their connection, until it is dropped.
-pub(crate) type PieceMemory = [Counted; 2];
-
 /// One stream's right to read old changes.
 pub(crate) struct Turn {
     admission: Arc<Admission>,
     user: Principal,
     origin: Origin,
     wake: Arc<Notify>,
-    /// The unsent old events of all streams on this one's connection.
-    connection_bytes: Arc<AtomicUsize>,
-    has_memory: fn(&Admission, &AtomicUsize) -> bool,
     /// Whether the stream has had the one piece that needs no turn.
     is_behind: bool,
     /// The task that acquires and holds this stream's seat.
@@ -60,21 +53,14 @@ impl Turn {
                 ..ORIGIN.try_get().unwrap_or_default()
             },
             wake,
-            connection_bytes: Footprint::current()
-                .map_or_else(Arc::default, |it| Arc::clone(&it.old_event_bytes)),
-            has_memory: Admission::may_catch_up,
             is_behind: false,
             asked: None,
         }
     }
 
-    /// For a stream that holds all that it has yet to send. Only sending frees that, so it must not
-    /// wait for memory. The port counts each piece.
-    fn for_sending(admission: Arc<Admission>, user: Principal) -> Self {
-        Self {
-            has_memory: |_, _| true,
-            ..Self::new(admission, user, Arc::default())
-        }
+    /// Gives back the seat, or leaves the queue.
+    pub(crate) fn pause(&mut self) {
+        self.asked = None;
     }
 
     /// The stream has caught up.
@@ -87,16 +73,13 @@ impl Turn {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
-        let admission = Arc::clone(&self.admission);
-        let connection_bytes = Arc::clone(&self.connection_bytes);
-        let work = move || admission.may_catch_up(&connection_bytes).then(work);
         let read = read_aside(
             Arc::clone(&self.admission),
             self.user.clone(),
             self.origin,
             work,
         );
-        let read = read.await.ok().flatten();
+        let read = read.await.ok();
         if read.is_none() {
             tokio::time::sleep(IDLE_MAX).await;
         }
@@ -119,26 +102,12 @@ impl Turn {
         false
     }
 
-    /// Counts a scanned piece's events until they are sent. After `None`, drop the piece and wait
-    /// for a turn. A few events always pass, since a lock's waiter watches from a past revision.
-    pub(crate) fn count_piece(&self, bytes: usize) -> Option<PieceMemory> {
-        let is_in_turn = self.asked.is_some();
-        let has_room = self
-            .admission
-            .has_room_for_old_events(&self.connection_bytes);
-        let totals = [&self.admission.old_event_bytes, &self.connection_bytes];
-        (is_in_turn || has_room || bytes < COUNTED_BYTES)
-            .then(|| totals.map(|it| Counted::add(it, bytes)))
-    }
-
     fn line_up(&mut self) {
         let (admission, user) = (Arc::clone(&self.admission), self.user.clone());
         let (wake, progress) = (Arc::clone(&self.wake), Arc::<Progress>::default());
-        let (shared, has_memory) = (Arc::clone(&progress), self.has_memory);
-        let connection_bytes = Arc::clone(&self.connection_bytes);
+        let shared = Arc::clone(&progress);
         let task = tokio::spawn(ORIGIN.scope(self.origin, async move {
-            let has_memory = || has_memory(&admission, &connection_bytes);
-            let _seat = admission.admit_catch_up(&user, has_memory).await;
+            let _seat = admission.admit_catch_up(&user).await;
             shared.has_begun.store(true, Ordering::Release);
             wake.notify_one();
             let idle = async {
@@ -159,7 +128,7 @@ pub(crate) struct Pace(Turn);
 impl Pace {
     /// Call it while the stream's request is served.
     pub(crate) fn new(admission: Arc<Admission>, user: Principal) -> Self {
-        Self(Turn::for_sending(admission, user))
+        Self(Turn::new(admission, user, Arc::default()))
     }
 
     /// Waits until the stream may send a piece. End the stream after a refusal.
@@ -179,7 +148,7 @@ pub(crate) struct SnapshotTurn(Turn);
 impl SnapshotTurn {
     /// Call it while the stream's request is served.
     pub(crate) fn new(admission: Arc<Admission>, user: Principal) -> Self {
-        Self(Turn::for_sending(admission, user))
+        Self(Turn::new(admission, user, Arc::default()))
     }
 
     /// Waits for a turn, and goes on without one after `wait_max`.
@@ -212,42 +181,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_the_first_piece_is_free_while_unread_answers_fill_memory() {
-        let (admission, user) = crate::admission::tests::start();
-        admission.memory.note(700 << 20);
-        let _unread = admission.unsent(20 << 20);
-        let mut turn = Turn::new(Arc::new(admission), user, Arc::default());
-        assert_eq!([turn.may_scan(), turn.may_scan()], [true, false]);
-    }
-
-    #[test]
-    fn first_pieces_share_a_budget_that_a_few_events_may_exceed() {
-        let (admission, user) = crate::admission::tests::start();
-        let admission = Arc::new(admission);
-        let connect = || Turn::new(Arc::clone(&admission), user.clone(), Arc::default());
-        let fill =
-            |turn: Turn| Vec::from_iter((0..1_000).filter_map(|_| turn.count_piece(1 << 20)));
-        let may_catch_up = || admission.may_catch_up(&AtomicUsize::new(0));
-        let first = fill(connect());
-        assert!(first.len() == 128 && may_catch_up() && admission.has_many_old_events());
-        let others = Vec::from_iter((0..20).flat_map(|_| fill(connect())));
-        assert!(others.len() == 128 && !may_catch_up());
-        assert!(connect().count_piece(1_000).is_some());
-        drop(first);
-        assert!(may_catch_up());
-    }
-
-    #[tokio::test]
     async fn a_range_never_waits_for_memory_but_is_refused_behind_unread_answers() {
-        let (admission, user) = crate::admission::tests::start();
-        admission.memory.note(680 << 20);
-        let mut pace = Pace::new(Arc::new(admission), user);
-        for _ in 0..3 {
-            let next = timeout(Duration::from_secs(60), pace.next_piece());
-            assert_eq!(next.await, Ok(Ok(())));
+        for used_mib in [680, 850] {
+            let (admission, user) = crate::admission::tests::start();
+            admission.memory.note(used_mib << 20);
+            let mut pace = Pace::new(Arc::new(admission), user);
+            for _ in 0..3 {
+                let next = timeout(Duration::from_secs(60), pace.next_piece());
+                assert_eq!(next.await, Ok(Ok(())));
+            }
+            let _unread = pace.0.admission.unsent(20 << 20);
+            assert!(pace.next_piece().await.is_err());
         }
-        let _unread = pace.0.admission.unsent(20 << 20);
-        assert!(pace.next_piece().await.is_err());
     }
 
     #[tokio::test]

@@ -13,14 +13,15 @@ use tonic::{Request, Response, Status};
 use super::answers::LARGE_BYTES;
 use super::reservation::reserve_read;
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
+use crate::admission::read_ahead::ReadAhead;
 use crate::admission::turn::Pace;
-use crate::admission::{Counted, answer_copies};
+use crate::admission::{Budget, Counted, answer_copies};
 use crate::http::meter::Meter;
 use crate::publish::Version;
 
 /// Answers with this many keys are converted on a blocking thread.
 pub(super) const MANY_KEYS: usize = 500;
-/// A range of at most this many keys is read without admission, like the queue of a lock.
+/// A range of at most this many keys is read without admission.
 const FEW_KEYS: usize = 16;
 /// Bytes of keys and values in one part of a stream.
 const PART_BYTES: usize = 64 * 1024;
@@ -141,6 +142,8 @@ impl Kv for Etcd {
         check_streamed(request.get_ref())?;
         let (version, range) = self.readable(&caller, request.get_ref()).await?;
         drop(version);
+        let admission = Arc::clone(&self.api.calls.admission);
+        let key_lists = ReadAhead::new(&admission, Budget::KeyLists);
         let read = self.read_aside(
             &caller,
             KvOp::Range(range.clone()),
@@ -149,27 +152,22 @@ impl Kv for Etcd {
                 let reply = reply.map_err(|e| errors::of_kv(&e))?;
                 // The values are shared with the key space until their part is due.
                 let bytes = size_of_val(reply.kvs.as_slice());
-                Ok(((parts(reply, header), bytes), bytes))
+                let memory = key_lists.hold(bytes).map_err(errors::of_refused_stream)?;
+                Ok(((parts(reply, header), memory), bytes))
             },
         );
-        let (parts, bytes) = read.await?.into_inner();
-        let admission = Arc::clone(&self.api.calls.admission);
-        admission
-            .check_key_list(bytes)
-            .map_err(errors::of_refused_stream)?;
-        // The list of keys takes its memory until the stream ends.
-        let unsent = admission.unsent(bytes);
+        let (parts, memory) = read.await?.into_inner();
         let pace = Pace::new(admission, caller.sharer());
-        let sending = Some((parts, pace, unsent));
+        let sending = Some((parts, pace, memory));
         let parts = futures_util::stream::unfold(sending, async |sending| {
-            let (mut parts, mut pace, unsent) = sending?;
+            let (mut parts, mut pace, memory) = sending?;
             // A part is a copy, so it is built only in its turn.
             if let Err(refusal) = pace.next_piece().await {
                 return Some((Err(errors::of_refused_stream(refusal)), None));
             }
             let part = parts.next()?;
             let is_last = (part.range_response.as_ref()).is_some_and(|it| it.header.is_some());
-            Some((Ok(part), (!is_last).then_some((parts, pace, unsent))))
+            Some((Ok(part), (!is_last).then_some((parts, pace, memory))))
         });
         Ok(Response::new(Box::pin(parts)))
     }
@@ -467,5 +465,35 @@ impl Etcd {
 
 /// Whether an operation reads so little that it needs no admission.
 fn is_small(store: &KvStore, op: &KvOp) -> bool {
-    (store.read_bytes(op, FEW_KEYS)).is_some_and(|bytes| bytes < LARGE_BYTES)
+    let keys_max = match op {
+        // This is how a lock's waiter finds its predecessor.
+        KvOp::Range(read) if read.limit == 1 => MANY_KEYS,
+        _ => FEW_KEYS,
+    };
+    (store.read_bytes(op, keys_max)).is_some_and(|bytes| bytes < LARGE_BYTES)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd::space::Space;
+
+    #[test]
+    fn a_waiter_reads_a_long_queue_without_admission() {
+        let mut space = Space::default();
+        for waiter in 0..200 {
+            space.put(&format!("lock/{waiter}"), "");
+        }
+        let is_small = |limit| {
+            let request = pb::RangeRequest {
+                key: "lock/".into(),
+                range_end: "lock0".into(),
+                limit,
+                ..Default::default()
+            };
+            let op = KvOp::Range(convert::range(&request).unwrap());
+            is_small(space.publisher.version().state.kv(), &op)
+        };
+        assert_eq!([is_small(1), is_small(0)], [true, false]);
+    }
 }

@@ -21,7 +21,8 @@ use tonic::{Code, Request, Status, Streaming};
 
 use super::{Etcd, convert, errors};
 use crate::http::meter::Meter;
-use crate::publish::kv_hub::{KvReader, KvStream};
+use crate::publish::kv_hub::KvStream;
+use crate::publish::kv_hub::reader::KvReader;
 
 use answer::Answer;
 pub(super) use service::{Mailbox, WatchService};

@@ -4,18 +4,18 @@
 //! It locks the watches and wakes their streams. The replica crate's [`KvWatches`] decides which
 //! watch gets what, so that the simulator can run that, too.
 
+pub(crate) mod reader;
+
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use quorate_replica::{
-    KvCatchUp, KvNotice, KvStreamId, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatches,
-};
+use quorate_replica::{KvStreamId, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatches};
 use quorate_types::Principal;
 use tokio::sync::Notify;
 
-use crate::admission::turn::{PieceMemory, Turn};
-use crate::admission::{Admission, Counted};
+use self::reader::KvReader;
+use crate::admission::Admission;
 use crate::http::pacer::yield_to_ready;
 use crate::metrics::Metrics;
 use crate::publish::{Publisher, Version};
@@ -26,11 +26,6 @@ const LONG_PIECE: Duration = Duration::from_millis(10);
 /// The time slice for removing a closed stream's watches, during which keep-alives wait. It is a
 /// time and not a count, because removing one watch on a very long key takes milliseconds.
 const CLOSING_TIME: Duration = Duration::from_micros(200);
-
-/// How long a watch waits for the memory that a large revision's events take. Then it ends.
-pub(crate) const MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
-/// The pause between two attempts, each of which counts the events.
-const MEMORY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Narrow watches stay synced even at full memory, where they could not catch up.
 const ROOM_BYTES_MIN: usize = 8 << 20;
@@ -194,13 +189,7 @@ impl KvHub {
             wake,
             room: Notify::new(),
         });
-        let reader = KvReader {
-            stream: Arc::clone(&stream),
-            catch_up: None,
-            piece_memory: None,
-            lacks_memory_since: None,
-            turn: Turn::new(Arc::clone(&self.admission), user, Arc::clone(&stream.wake)),
-        };
+        let reader = KvReader::new(Arc::clone(&stream), user);
         (stream, reader)
     }
 }
@@ -246,37 +235,6 @@ impl KvStream {
         self.with(|watches, _| watches.tick_progress(self.id));
     }
 
-    /// Catches up with a large revision. `None` if memory is lacking, unless it may give up.
-    /// The notices count as unsent, since the client may have stopped reading.
-    fn catch_up_large(
-        &self,
-        mut catch_up: KvCatchUp,
-        may_give_up: bool,
-    ) -> Option<(Vec<KvNotice>, Option<Counted>)> {
-        let (admission, version) = (&self.hub.admission, self.hub.publisher.version());
-        let store = version.state.kv();
-        let Some(revision) = catch_up.large_revision(store) else {
-            // It was compacted meanwhile.
-            let caught = catch_up.scan(store);
-            return Some((self.hub.lock().settle(caught), None));
-        };
-        // For all watches, or else for the oldest alone.
-        let mut reserve = |room| admission.reserve(catch_up.fit(store, revision, room));
-        let (caught, reserved) = match reserve(admission.room()).or_else(|_| reserve(0)) {
-            Ok(reserved) => (catch_up.scan(store), reserved),
-            Err(_) if may_give_up => {
-                tracing::warn!(
-                    revision,
-                    "no memory for the events of one revision: ending a watch as compacted"
-                );
-                (catch_up.give_up(store, revision), None)
-            }
-            Err(_) => return None,
-        };
-        let unsent = reserved.map(|it| admission.unsent(it.bytes()));
-        Some((self.hub.lock().settle(caught), unsent))
-    }
-
     pub(crate) fn watch_count(&self) -> usize {
         self.hub.lock().watch_count(self.id)
     }
@@ -302,94 +260,17 @@ impl Drop for KvStream {
     }
 }
 
-/// The receiving end of a stream.
-pub(crate) struct KvReader {
-    stream: Arc<KvStream>,
-    /// The next scan of old changes, to run once the last notices were sent.
-    catch_up: Option<KvCatchUp>,
-    piece_memory: Option<PieceMemory>,
-    lacks_memory_since: Option<Instant>,
-    turn: Turn,
-}
-
-impl KvReader {
-    fn catch_up(&mut self, catch_up: KvCatchUp) -> Vec<KvNotice> {
-        let hub = &self.stream.hub;
-        let caught = catch_up.scan(hub.publisher.version().state.kv());
-        self.piece_memory = self.turn.count_piece(caught.memory_bytes());
-        match self.piece_memory {
-            Some(_) => hub.lock().settle(caught),
-            None => Vec::new(),
-        }
-    }
-
-    /// The memory of the last notices, if they are from the history. Keep it until they are sent.
-    pub(crate) fn take_memory(&mut self) -> Option<PieceMemory> {
-        self.piece_memory.take()
-    }
-
-    /// Reads a large revision as a range read: admitted, and on a blocking thread.
-    async fn catch_up_aside(&mut self, catch_up: KvCatchUp) -> Vec<KvNotice> {
-        let stream = Arc::clone(&self.stream);
-        let may_give_up =
-            (self.lacks_memory_since).is_some_and(|it| it.elapsed() > MEMORY_WAIT_MAX);
-        let read = move || stream.catch_up_large(catch_up, may_give_up);
-        match self.turn.read_large(read).await {
-            Some(Some((notices, _unsent))) => {
-                self.lacks_memory_since = None;
-                notices
-            }
-            Some(None) => {
-                self.lacks_memory_since.get_or_insert_with(Instant::now);
-                tokio::time::sleep(MEMORY_PAUSE).await;
-                Vec::new()
-            }
-            None => Vec::new(),
-        }
-    }
-
-    /// Waits for the next notices, at least one. Call it again only after sending them.
-    pub(crate) async fn next(&mut self) -> Vec<KvNotice> {
-        let stream = Arc::clone(&self.stream);
-        loop {
-            if let Some(catch_up) = self.catch_up.take() {
-                let large = catch_up.large_revision(stream.hub.publisher.version().state.kv());
-                let notices = match large {
-                    Some(_) => self.catch_up_aside(catch_up).await,
-                    None => self.catch_up(catch_up),
-                };
-                // Let other tasks run between two pieces.
-                tokio::task::yield_now().await;
-                if !notices.is_empty() {
-                    return notices;
-                }
-            }
-            self.piece_memory = None;
-            let taken = stream.hub.lock().take(stream.id);
-            stream.room.notify_one();
-            if taken.catch_up.is_none() {
-                self.turn.give_up();
-                self.lacks_memory_since = None;
-            }
-            self.catch_up = taken.catch_up.filter(|_| self.turn.may_scan());
-            if !taken.notices.is_empty() {
-                return taken.notices;
-            }
-            if self.catch_up.is_none() {
-                stream.wake.notified().await;
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
     use quorate_coord::Command;
     use quorate_coord::kv::{DeleteRange, KeyRange, KvOp};
+    use quorate_replica::KvNotice;
 
     use super::*;
+    use crate::admission::Budget;
     use crate::admission::memory::Memory;
+    use crate::admission::read_ahead::ReadAhead;
     use crate::etcd::space::{Space, put};
 
     fn range(key: &str, end: &str) -> KeyRange {
@@ -399,17 +280,68 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn a_compaction_during_a_long_revision_cancels_no_synced_watch() {
+    /// A hub whose key space has many pieces of history.
+    fn start() -> (Space, Arc<KvHub>) {
         let mut space = Space::default();
         for n in 0..20 * KvWatchLimits::default().piece_changes_max {
             space.apply(put(&format!("bulk/{n}"), ""));
         }
         space.publish(false);
         let metrics = Arc::new(Metrics::new("1"));
-        let admission = Admission::new(Arc::clone(&metrics), Arc::new(Memory::with_limit(None)));
+        let memory = Arc::new(Memory::with_limit(Some(1 << 30)));
+        let admission = Admission::new(Arc::clone(&metrics), memory);
         let publisher = Arc::clone(&space.publisher);
         let hub = KvHub::new(Arc::new(admission), publisher, metrics, Duration::MAX);
+        (space, hub)
+    }
+
+    fn delete_bulk(space: &mut Space) {
+        let op = KvOp::DeleteRange(DeleteRange {
+            range: range("bulk/", "bulk0"),
+            prev_kv: false,
+        });
+        space.apply(Command::Kv { caller: None, op });
+        space.publish(false);
+    }
+
+    #[tokio::test]
+    async fn without_room_a_narrow_watch_catches_up_and_wide_ones_wait() {
+        let (mut space, hub) = start();
+        delete_bulk(&mut space);
+        let deletion = i64::try_from(hub.newest()).unwrap();
+        space.put("lock", "");
+        hub.lock()
+            .dispatch(hub.publisher.version().state.kv(), &mut Vec::new());
+        let full = [Budget::OldEvents, Budget::LargeRevisions]
+            .map(|it| ReadAhead::new(&hub.admission, it).hold(1 << 30));
+        let first_events = |range, start_revision| {
+            let (stream, mut reader) = hub.open(crate::tls::anonymous());
+            stream.create(&KvWatchSpec {
+                range,
+                start_revision,
+                ..KvWatchSpec::default()
+            });
+            tokio::spawn(tokio::time::timeout(Duration::from_secs(60), async move {
+                reader.next().await;
+                match &reader.next().await[..] {
+                    [KvNotice::Events { events, .. }] => events[0].change.mod_revision() as i64,
+                    other => panic!("{other:?}"),
+                }
+            }))
+        };
+        let wide = [2, deletion].map(|it| (it, first_events(range("bulk/", "bulk0"), it)));
+        let narrow = first_events(range("lock", ""), 1);
+        assert_eq!(narrow.await.unwrap(), Ok(deletion + 1));
+        assert!(wide.iter().all(|(_, it)| !it.is_finished()));
+        drop(full);
+        for (revision, watch) in wide {
+            assert_eq!(watch.await.unwrap(), Ok(revision));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_compaction_during_a_long_revision_cancels_no_synced_watch() {
+        let (mut space, hub) = start();
         let (stream, mut reader) = hub.open(crate::tls::anonymous());
         stream.create(&KvWatchSpec {
             range: range("lock", ""),
@@ -420,12 +352,7 @@ mod tests {
             [KvNotice::Created { .. }]
         ));
 
-        let op = KvOp::DeleteRange(DeleteRange {
-            range: range("bulk/", "bulk0"),
-            prev_kv: false,
-        });
-        space.apply(Command::Kv { caller: None, op });
-        space.publish(false);
+        delete_bulk(&mut space);
         let deletion = hub.newest();
         let mut dispatching = Box::pin(Arc::clone(&hub).dispatch_forever());
         assert!((&mut dispatching).now_or_never().is_none());

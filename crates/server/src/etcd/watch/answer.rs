@@ -13,7 +13,7 @@ use quorate_wire::etcd::{etcdserverpb as pb, mvccpb};
 use tokio::runtime::Handle;
 use tonic::Status;
 
-use crate::admission::turn::PieceMemory;
+use crate::admission::Intake;
 use crate::etcd::{MESSAGE_BYTES_MAX, convert};
 
 /// What gRPC puts before a message: a flag and the length.
@@ -43,7 +43,7 @@ pub(super) struct Answer {
     events: Events,
     size_bytes: usize,
     /// Set in the last message of a piece from the history. It counts that piece's events.
-    pub(super) piece_memory: Option<PieceMemory>,
+    pub(super) piece_memory: Option<Intake>,
 }
 
 /// The events of a message. Many are freed on a blocking thread.
@@ -184,14 +184,6 @@ impl Answer {
             }
         });
         bytes.into()
-    }
-
-    /// The memory of its events, if they are too many for a stream's queue and so its own.
-    pub(super) fn own_memory(&self) -> usize {
-        match self.events.0.len() {
-            0..MANY_EVENTS => 0,
-            count => count * size_of::<KvEvent>(),
-        }
     }
 
     /// The memory that the gateway needs to turn it into JSON.

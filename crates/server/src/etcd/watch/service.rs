@@ -23,9 +23,9 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Answers;
 use super::answer::{Answer, Pieces};
-use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
+use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, Intake, answer_copies};
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
-use crate::publish::kv_hub::MEMORY_WAIT_MAX;
+use crate::publish::kv_hub::reader::MEMORY_WAIT_MAX;
 
 /// Most messages that are ready together and share a piece.
 const BATCH_MAX: usize = 64;
@@ -132,8 +132,8 @@ struct Sending {
     /// Set if the messages go to the JSON gateway.
     gateway: Option<Mailbox>,
     admission: Arc<Admission>,
-    /// Counts large revisions and old events in `pieces`.
-    unsent: Vec<Counted>,
+    /// Counts the events in `pieces` that were read from the history.
+    read_ahead: Vec<Intake>,
 }
 
 impl Sending {
@@ -143,11 +143,8 @@ impl Sending {
             if let Some(mailbox) = &self.gateway {
                 let memory = reserve_json(&self.admission, &answer).await?;
                 *mailbox.lock() = Some((std::mem::take(&mut answer).into_bytes(), memory));
-            } else if let bytes @ 1.. = answer.own_memory() {
-                self.unsent.push(self.admission.unsent(bytes));
             }
-            self.unsent
-                .extend(answer.piece_memory.take().into_iter().flatten());
+            self.read_ahead.extend(answer.piece_memory.take());
             self.pieces.push(answer)?;
         }
         Ok(())
@@ -166,7 +163,7 @@ fn frames(
         end: None,
         gateway,
         admission,
-        unsent: Vec::new(),
+        read_ahead: Vec::new(),
     };
     stream::unfold(Some(sending), async |sending| {
         let mut sending = sending?;
@@ -181,7 +178,7 @@ fn frames(
             }
             // An idle stream must not keep the capacity of its largest batch.
             sending.pieces = Pieces::default();
-            sending.unsent.clear();
+            sending.read_ahead.clear();
             let batch = sending.batches.next().await?;
             sending.end = sending.push(batch).await.err();
         }
