@@ -8,6 +8,9 @@ use super::{
     TxnReply, Value,
 };
 
+/// A read with a limit collects twice as many keys and these, before it drops all but the first.
+const SPARE_KEYS: usize = 128;
+
 impl KvStore {
     /// The current version of a key.
     #[must_use]
@@ -62,18 +65,21 @@ impl KvStore {
             (false, true) => limit.saturating_add(1),
             (false, false) => usize::MAX,
         };
-        let (mut found, count) = match at {
-            None => self.scan(bounds, fetched),
-            Some(revision) => {
-                let mut found = self.scan_at(bounds, revision);
-                let count = found.len() as u64;
-                found.truncate(fetched);
-                (found, count)
+        let (mut found, mut count, mut matches) = (Vec::new(), 0, 0);
+        let found_max = limit.saturating_mul(2).saturating_add(SPARE_KEYS);
+        self.scan(bounds, at).for_each(|kv| {
+            count += 1;
+            if matches < fetched && passes_filters(asked, kv) {
+                matches += 1;
+                found.push(kv);
+                if limit > 0 && found.len() == found_max {
+                    sort(asked, &mut found, limit);
+                    found.truncate(limit);
+                }
             }
-        };
-        filter(asked, &mut found);
-        let more = limit > 0 && found.len() > limit;
-        let kept = if more { limit } else { found.len() };
+        });
+        let more = limit > 0 && matches > limit;
+        let kept = if more { limit } else { matches };
         sort(asked, &mut found, kept);
         found.truncate(kept);
         let nothing = Value::default();
@@ -89,6 +95,21 @@ impl KvStore {
             })
             .collect();
         Ok(RangeReply { kvs, more, count })
+    }
+
+    /// How many keys [`range`](Self::range) returns, counted without allocating. 0 if it fails.
+    #[must_use]
+    pub fn range_len(&self, asked: &Range) -> usize {
+        let (Ok(at), Some(bounds)) = (self.readable(asked), asked.range.bounds()) else {
+            return 0;
+        };
+        let limit = match usize::try_from(asked.limit) {
+            _ if asked.count_only => 0,
+            Ok(limit @ 1..) => limit,
+            _ => usize::MAX,
+        };
+        let found = self.scan(bounds, at).filter(|kv| passes_filters(asked, kv));
+        found.take(limit).count()
     }
 
     /// Answers a transaction without the log. Anything that it writes is lost, so check
@@ -157,30 +178,35 @@ impl KvStore {
         Ok((!is_now).then_some(asked))
     }
 
-    /// The first `limit` current versions within the bounds, and the number of all.
-    fn scan(&self, bounds: Bounds<'_>, limit: usize) -> (Vec<&KeyValue>, u64) {
-        let mut found = Vec::new();
-        let mut count = 0;
-        for (_, live) in self.index.live.range::<_, [u8]>(bounds) {
-            count += 1;
-            if found.len() < limit {
-                found.push(live.version());
-            }
-        }
-        (found, count)
+    /// The versions within the bounds at a revision, or the current ones, by key.
+    fn scan<'a>(
+        &'a self,
+        bounds: Bounds<'a>,
+        at: Option<u64>,
+    ) -> impl Iterator<Item = &'a KeyValue> {
+        let live = at
+            .is_none()
+            .then(|| self.index.live.range::<_, [u8]>(bounds));
+        let live = live.into_iter().flatten().map(|(_, it)| it.version());
+        live.chain(at.into_iter().flat_map(move |it| self.scan_at(bounds, it)))
     }
 
     /// The versions within the bounds at a revision, by key.
-    pub(super) fn scan_at(&self, bounds: Bounds<'_>, revision: u64) -> Vec<&KeyValue> {
+    pub(super) fn scan_at<'a>(
+        &'a self,
+        bounds: Bounds<'a>,
+        revision: u64,
+    ) -> impl Iterator<Item = &'a KeyValue> {
         let histories = &self.index.histories;
-        let live = self.index.live.range::<_, [u8]>(bounds);
-        let gone = (histories.iter()).flat_map(|it| it.gone().range::<_, [u8]>(bounds));
-        let mut found: Vec<&KeyValue> = live
-            .chain(gone)
-            .filter_map(|(key, newest)| histories[history_of(key)].version_at(newest, revision))
-            .collect();
-        found.sort_by(|a, b| a.key.cmp(&b.key));
-        found
+        let maps = std::iter::once(&self.index.live).chain(histories.iter().map(|it| it.gone()));
+        let mut sources = Vec::from_iter(maps.map(|it| it.range::<_, [u8]>(bounds).peekable()));
+        let by_key = std::iter::from_fn(move || {
+            let heads = sources.iter_mut().filter_map(|it| Some((it.peek()?.0, it)));
+            heads.min_by_key(|(key, _)| *key)?.1.next()
+        });
+        by_key.filter_map(move |(key, newest)| {
+            histories[history_of(key)].version_at(newest, revision)
+        })
     }
 }
 
@@ -191,24 +217,21 @@ fn is_filtered(asked: &Range) -> bool {
         || asked.max_create_revision != 0
 }
 
-fn filter(asked: &Range, found: &mut Vec<&KeyValue>) {
+fn passes_filters(asked: &Range, kv: &KeyValue) -> bool {
     let is_within = |revision: u64, min: i64, max: i64| {
         let revision = i64::try_from(revision).unwrap_or(i64::MAX);
         (min == 0 || revision >= min) && (max == 0 || revision <= max)
     };
-    if is_filtered(asked) {
-        found.retain(|kv| {
-            is_within(
-                kv.mod_revision,
-                asked.min_mod_revision,
-                asked.max_mod_revision,
-            ) && is_within(
-                kv.create_revision,
-                asked.min_create_revision,
-                asked.max_create_revision,
-            )
-        });
-    }
+    !is_filtered(asked)
+        || is_within(
+            kv.mod_revision,
+            asked.min_mod_revision,
+            asked.max_mod_revision,
+        ) && is_within(
+            kv.create_revision,
+            asked.min_create_revision,
+            asked.max_create_revision,
+        )
 }
 
 /// Puts the first `kept` elements in order. Equal ones are in key order, in both directions.
@@ -310,9 +333,11 @@ mod tests {
                         sort_target,
                         ..read("0", "\0")
                     };
-                    store.range(&asked).unwrap().kvs
+                    let kvs = store.range(&asked).unwrap().kvs;
+                    assert_eq!(store.range_len(&asked), kvs.len());
+                    kvs
                 };
-                for limit in [1_u8, 2, 50, 210, 211] {
+                for limit in [1_u8, 2, 37, 50, 210, 211] {
                     assert_eq!(first(limit.into()), first(0)[..limit.into()]);
                 }
             }

@@ -66,7 +66,7 @@ impl KvStore {
         };
         let count = |read: &Range, limit: usize| match u64::try_from(read.revision) {
             Ok(past @ 1..) => {
-                (read.range.bounds()).map_or(0, |it| self.scan_at(it, past).len().min(limit))
+                (read.range.bounds()).map_or(0, |it| self.scan_at(it, past).take(limit).count())
             }
             _ => self.count_up_to(&read.range, limit),
         };
