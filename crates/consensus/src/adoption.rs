@@ -12,7 +12,7 @@ use quorate_types::{LogIndex, ReplicaId, Term, Time};
 
 use crate::follower::is_consistent;
 use crate::snapshot::{Chunk, Source};
-use crate::{Consensus, Entry, FatalError, LogPosition, Message, Output, Payload, Role};
+use crate::{Consensus, Entry, FatalError, LogPosition, Message, Output, Payload, Role, WriteSeq};
 
 /// For so many failed rounds a pre-candidate takes only committed entries from non-voters.
 pub(crate) const ROUNDS_WARY: u32 = 5;
@@ -94,11 +94,18 @@ impl<C: Payload> Consensus<C> {
             (is_helpful, !by.is_witness(**id), **last, Reverse(**id))
         });
         if let Some((from, _)) = best {
-            self.fetch_suffix(*from, self.log.last(), out);
+            self.fetch_suffix(*from, self.log.last(), None, out);
         }
     }
 
-    fn fetch_suffix(&mut self, from: ReplicaId, last: LogPosition, out: &mut Vec<Output<C>>) {
+    /// Asks for the entries that follow `last`, once the write `after` is durable.
+    fn fetch_suffix(
+        &mut self,
+        from: ReplicaId,
+        last: LogPosition,
+        after: Option<WriteSeq>,
+        out: &mut Vec<Output<C>>,
+    ) {
         self.candidacy.adoption.request_last = self.candidacy.adoption.request_last.wrapping_add(1);
         let request = self.candidacy.adoption.request_last;
         let term = self.hard_state.term;
@@ -111,7 +118,8 @@ impl<C: Payload> Consensus<C> {
         // A long transfer outlives its round: continue a snapshot that has partly arrived.
         let incoming = self.incoming.as_ref();
         let arrived = incoming.and_then(|incoming| incoming.arrived_from(Source::Refuser(from)));
-        self.send(
+        self.send_after(
+            after,
             from,
             Message::FetchSuffix {
                 request,
@@ -130,7 +138,7 @@ impl<C: Payload> Consensus<C> {
             .fetch
             .filter(|fetch| fetch.from == from)
         {
-            self.fetch_suffix(from, fetch.last, out);
+            self.fetch_suffix(from, fetch.last, None, out);
         }
     }
 
@@ -158,7 +166,12 @@ impl<C: Payload> Consensus<C> {
             .log
             .batch(previous.index.next(), self.config.append_bytes_max)
             .to_vec();
-        let (term, commit) = (self.hard_state.term, self.commit);
+        let term = self.hard_state.term;
+        let commit = match self.starts_as_witness(self.config.id) {
+            // The receiver takes it for what this witness holds.
+            true => self.commit.min(self.log.last_durable()),
+            false => self.commit,
+        };
         self.send(
             from,
             Message::Suffix {
@@ -282,7 +295,7 @@ impl<C: Payload> Consensus<C> {
             }
             // The logs diverge earlier; go back at least one entry.
             let hint = self.log.last_at_most(previous.index, previous.term);
-            self.fetch_suffix(from, hint, out);
+            self.fetch_suffix(from, hint, None, out);
             return;
         }
         if !self.adopt(entries, out) {
@@ -295,9 +308,15 @@ impl<C: Payload> Consensus<C> {
             self.verified = self.verified.max(committed);
             out.push(Output::Committed { through: committed });
         }
+        // Otherwise this replica would keep the witness's whole log in memory until it leads.
+        if self.is_only_witness(from) {
+            self.note_held(committed);
+        }
         self.restart_election_timeout(now);
         if last_given.index < end.index && !entries.is_empty() && !is_cut {
-            self.fetch_suffix(from, last_given, out);
+            // Pieces would pile up in memory if they arrived faster than the disk writes them.
+            let earlier_piece = self.log.write_of(previous.index);
+            self.fetch_suffix(from, last_given, earlier_piece, out);
         } else if self.may_stand() && !(is_cut && entries.is_empty()) {
             self.candidacy.adoption.forget();
             self.become_pre_candidate(now, out);

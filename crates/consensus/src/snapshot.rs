@@ -84,9 +84,8 @@ impl Incoming {
 }
 
 impl<C: Payload> Consensus<C> {
-    /// Handles the report that a snapshot of the applied state is durable. Compacts the log up to
-    /// it, except for the last `retain` entries, so that slightly slow followers need no snapshot.
-    /// Of these it keeps no more than 8 MiB. Returns the entries that left the log.
+    /// Handles the report that a snapshot of the applied state is durable, and
+    /// [compacts](Self::compact) the log.
     ///
     /// # Panics
     /// If the snapshot covers more than is committed.
@@ -97,9 +96,8 @@ impl<C: Payload> Consensus<C> {
         retain: u64,
         out: &mut Vec<Output<C>>,
     ) -> Vec<Entry<C>> {
-        let mut compacted = Vec::new();
         if self.stopped || meta.last.index <= self.snapshot.last.index {
-            return compacted;
+            return Vec::new();
         }
         assert!(
             meta.last.index <= self.commit,
@@ -113,10 +111,21 @@ impl<C: Payload> Consensus<C> {
             "a snapshot at {:?}",
             meta.last
         );
-        let through = LogIndex(meta.last.index.0.saturating_sub(retain))
-            .max(self.log.beyond(meta.last.index, RETAINED_BYTES_MAX))
-            .min(self.droppable());
         self.snapshot = meta;
+        self.compact(retain, out)
+    }
+
+    /// Compacts the log up to the newest snapshot, as far as it is [droppable](Self::droppable).
+    /// Keeps the last `retain` entries, up to 8 MiB, so that slightly slow followers need no
+    /// snapshot. Returns the entries that left the log.
+    pub fn compact(&mut self, retain: u64, out: &mut Vec<Output<C>>) -> Vec<Entry<C>> {
+        let (saved, mut compacted) = (self.snapshot.last.index, Vec::new());
+        if self.stopped {
+            return compacted;
+        }
+        let through = LogIndex(saved.0.saturating_sub(retain))
+            .max(self.log.beyond(saved, RETAINED_BYTES_MAX))
+            .min(self.droppable());
         if through > self.log.base().index {
             compacted = self.log.compact_through(through);
             let base = self.log.base();

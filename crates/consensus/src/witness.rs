@@ -48,6 +48,12 @@ impl<C: Payload> Consensus<C> {
         in_force.any(|by| !by.witnesses.is_empty())
     }
 
+    /// Whether `id` is the one witness of every configuration that may still be in force.
+    pub(crate) fn is_only_witness(&self, id: ReplicaId) -> bool {
+        let mut in_force = self.history.from(self.commit);
+        in_force.all(|by| by.witnesses.iter().eq([&id]))
+    }
+
     /// How many committed entries this witness keeps because some member may lack them.
     #[must_use]
     pub fn kept(&self) -> u64 {

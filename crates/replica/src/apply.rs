@@ -43,7 +43,9 @@ pub(crate) struct Applied {
     /// At a witness: the last entry that `pace` has counted.
     counted: LogIndex,
     /// The snapshot being saved.
-    saving: Option<SnapshotMeta>,
+    pub(crate) saving: Option<SnapshotMeta>,
+    /// Whether the log may still have entries that the last snapshot had to leave for witnesses.
+    owes_compaction: bool,
     /// The snapshot being saved from which this witness starts.
     pub(crate) starting: Option<SnapshotMeta>,
     /// Whether to save a snapshot even if few entries were applied since the last.
@@ -66,6 +68,7 @@ impl Applied {
             pace: SnapshotPace::default(),
             counted: index,
             saving: None,
+            owes_compaction: true,
             starting: None,
             wants_snapshot: false,
         }
@@ -364,6 +367,28 @@ impl Replica {
         let retain = self.config.snapshot_retain;
         let compacted = self.consensus.on_snapshot_saved(now, meta, retain, orders);
         out.push(Output::Free(compacted));
+        self.applied.owes_compaction = !self.may_drop_saved();
+    }
+
+    fn may_drop_saved(&self) -> bool {
+        self.consensus.droppable() >= self.consensus.snapshot().last.index
+    }
+
+    /// Drops saved entries once no witness needs them. This cannot wait for the next snapshot: if
+    /// they fill memory, writes are refused and none becomes due.
+    pub(crate) fn compact_if_owed(
+        &mut self,
+        orders: &mut Vec<Order<Envelope>>,
+        out: &mut Vec<Output>,
+    ) {
+        if !self.applied.owes_compaction || !self.may_drop_saved() {
+            return;
+        }
+        self.applied.owes_compaction = false;
+        let compacted = self.consensus.compact(self.config.snapshot_retain, orders);
+        if !compacted.is_empty() {
+            out.push(Output::Free(compacted));
+        }
     }
 
     /// The leader's snapshot replaces a state that is behind it.

@@ -194,6 +194,7 @@ impl Replica {
         self.apply_ahead(out);
         let mut orders = Vec::new();
         (self.consensus).note_apply(now, self.backlog(), &mut orders);
+        self.compact_if_owed(&mut orders, out);
         if !orders.is_empty() {
             self.settle(now, orders, out);
         }

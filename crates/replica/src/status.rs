@@ -33,6 +33,8 @@ pub struct Status {
     pub expiry_lag: Option<Duration>,
     /// For how long a write has waited while the disk finished none, if that is a stall.
     pub disk_stalled: Option<Duration>,
+    /// Whether a snapshot is being saved.
+    pub is_saving: bool,
     /// The number of waiting calls.
     pub calls: usize,
     /// The timing in force, as far as this replica knows.
@@ -64,6 +66,7 @@ impl Status {
             sessions: serving.map(|serving| serving.leases.len()),
             expiry_lag: serving.map(|serving| serving.leases.overdue(replica.last_step)),
             disk_stalled: replica.disk_stalled(),
+            is_saving: replica.applied.saving.is_some(),
             calls: replica.pending.len(),
             pace: replica.consensus.pace().clone(),
             progress: replica.consensus.progress(),

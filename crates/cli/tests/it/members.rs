@@ -577,3 +577,28 @@ fn two_servers_and_a_witness_outlive_the_leader() {
         );
     }
 }
+
+#[test]
+fn a_log_fetched_from_two_witnesses_is_compacted_without_a_further_snapshot() {
+    let flags = &["--snapshot-entries", "40", "--snapshot-retain", "5"];
+    let mut all = Growing::start_with(2, flags);
+    for _ in 0..2 {
+        let name = all.join(&["--witness"]);
+        all.wait_caught_up(&name);
+        all.step(&["member", "promote", &name]);
+    }
+    // Both witnesses have to store each entry.
+    (1..3).for_each(|it| all.cluster.kill_server(it));
+    (0..80).for_each(|_| all.step(&["kv", "put", "key", "1"]));
+    all.cluster.kill_server(0);
+    eventually("the server starts with a short log", || {
+        all.cluster.start_server(2);
+        all.step(&["kv", "put", "key", "2"]);
+        all.cluster.kill_server(2);
+        let log = std::fs::read_to_string(all.cluster.log_path(2)).unwrap();
+        let (before, after) = log.rsplit_once(" entries=")?;
+        let number = |text: &str| text.split_whitespace().next()?.parse::<u64>().ok();
+        let (snapshot, entries) = (number(before.rsplit_once("snapshot=")?.1)?, number(after)?);
+        (snapshot > 80).then(|| assert!(entries < 60, "{entries} entries"))
+    });
+}

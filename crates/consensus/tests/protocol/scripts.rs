@@ -101,6 +101,7 @@ scripts! {
     new_leader_finishes_joint,
     change_waits_for_own_term,
     witness_never_stands,
+    log_of_a_witness_is_compacted_while_it_is_fetched,
     witness_keeps_the_log,
     witness_keeps_the_log_while_it_is_removed,
     witness_starts_late,
