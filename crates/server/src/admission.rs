@@ -19,6 +19,7 @@ pub(crate) mod report;
 mod slow_streams;
 pub(crate) mod turn;
 mod unread;
+mod witness_log;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -43,6 +44,7 @@ pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
 use self::memory::Memory;
 use self::pressure::Pressure;
 use self::slow_streams::SlowStreams;
+use self::witness_log::WitnessLog;
 use crate::clock;
 use crate::metrics::Metrics;
 use crate::throttle::Throttle;
@@ -223,6 +225,7 @@ pub(crate) struct Admission {
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
+    witness_log: WitnessLog,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
@@ -249,6 +252,7 @@ impl Admission {
             intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
+            witness_log: WitnessLog::default(),
             buckets: Mutex::default(),
             metrics,
         }
@@ -369,6 +373,16 @@ impl Admission {
         {
             true => Err(self.refuse(Class::RangeReads)),
             false => Ok(()),
+        }
+    }
+
+    /// Like [`check_answer`](Self::check_answer), but sets a bulk answer's memory aside while it is
+    /// built, since several reads run at once.
+    pub(crate) fn reserve_answer(&self, bytes: usize) -> Result<Option<Counted>, Refusal> {
+        self.check_answer(bytes)?;
+        match bytes >= BULK_ANSWER_BYTES {
+            true => self.reserve(bytes),
+            false => Ok(None),
         }
     }
 

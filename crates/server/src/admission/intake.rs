@@ -63,11 +63,11 @@ pub(crate) enum Budget {
     /// Open watches and other streams of answers. They all grow at once when events arrive, so
     /// their number must be bounded before memory is short.
     Streams,
-    /// Bounded pieces of the history that watches have [read ahead](super::read_ahead).
-    OldEvents,
-    /// The events of large revisions, which are read whole. One may exceed the budget.
+    /// Small pieces that streams have [read ahead](super::read_ahead).
+    Pieces,
+    /// The events of large revisions, which are read whole.
     LargeRevisions,
-    /// The keys that streamed ranges have yet to send.
+    /// The keys that large streamed ranges have yet to send.
     KeyLists,
     /// Calls that wait for a lock, and may do so for hours.
     Waiters,
@@ -146,7 +146,7 @@ impl Intake {
         }
         self.admission.refuse(match self.budget {
             Budget::VitalStreams | Budget::VitalRequests => Class::VitalWrites,
-            Budget::Streams | Budget::OldEvents | Budget::LargeRevisions | Budget::KeyLists => {
+            Budget::Streams | Budget::Pieces | Budget::LargeRevisions | Budget::KeyLists => {
                 Class::CatchUps
             }
             Budget::Other if self.bytes > ASSURED_BYTES => Class::BulkWrites,

@@ -196,6 +196,14 @@ impl Memory {
         self.room_before(Pressure::Half) as u64 <= self.reserved()
     }
 
+    pub(crate) fn is_tight(&self) -> bool {
+        self.pressure() >= Pressure::Tight
+    }
+
+    pub(super) fn is_peer_full(&self) -> bool {
+        self.peers.highest(Instant::now()) == Pressure::Full
+    }
+
     /// Whether the limit is so far away that no flood reaches it within seconds.
     pub(super) fn is_ample(&self) -> bool {
         (self.limit()).is_none_or(|limit| limit > self.in_use() + (4 << 30))

@@ -1,7 +1,7 @@
 //! The memory of data that streams have read, and not yet sent (docs/guides/memory.md#streams).
 //!
-//! Its size is known only after the read. So a read is admitted while its connection has any room
-//! in the budget, and may exceed that.
+//! A revision or a range cannot be read in part. So a read is admitted while its connection has any
+//! room in the budget, and may exceed that.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -10,47 +10,58 @@ use quorate_replica::Refusal;
 use quorate_replica::admission::Class;
 
 use super::footprint::Footprint;
-use super::{Admission, Budget, COUNTED_BYTES, Intake};
+use super::{Admission, BULK_ANSWER_BYTES, Budget, COUNTED_BYTES, Intake};
 
-/// One connection's access to a budget.
+/// A budget, and what one connection holds of it.
+type Share = (Budget, Arc<AtomicUsize>);
+
+/// One stream's access to the budgets. Bulk reads have their own, since a few of them can fill it.
 #[derive(Clone)]
 pub(crate) struct ReadAhead {
     admission: Arc<Admission>,
-    budget: Budget,
-    connection_bytes: Arc<AtomicUsize>,
+    small: Share,
+    bulk: Share,
 }
 
 impl ReadAhead {
     /// Call it while the stream's request is served.
-    pub(crate) fn new(admission: &Arc<Admission>, budget: Budget) -> Self {
+    pub(crate) fn new(admission: &Arc<Admission>, bulk: Budget) -> Self {
+        let share = |budget| {
+            let held = Footprint::current().map(|it| Arc::clone(it.intake_bytes(budget)));
+            (budget, held.unwrap_or_default())
+        };
         Self {
             admission: Arc::clone(admission),
-            budget,
-            connection_bytes: Footprint::current()
-                .map_or_else(Arc::default, |it| Arc::clone(it.intake_bytes(budget))),
+            small: share(Budget::Pieces),
+            bulk: share(bulk),
         }
     }
 
-    /// Refuses further reads if the connection has used its share, or unread answers fill memory.
-    pub(crate) fn check_room(&self) -> Result<(), Refusal> {
-        match (self.admission).is_within_share(self.budget, self.connection_bytes.load(Relaxed)) {
+    fn share(&self, bytes: usize) -> &Share {
+        match bytes < BULK_ANSWER_BYTES {
+            true => &self.small,
+            false => &self.bulk,
+        }
+    }
+
+    /// Refuses a read if the connection has used its share, or unread answers fill memory. A few
+    /// events always pass, since a lock's waiter watches from a past revision.
+    pub(crate) fn check(&self, bytes: usize) -> Result<(), Refusal> {
+        if bytes < COUNTED_BYTES {
+            return Ok(());
+        }
+        let (budget, held) = self.share(bytes);
+        match self.admission.is_within_share(*budget, held.load(Relaxed)) {
             true => self.admission.check_answer(COUNTED_BYTES),
             false => Err(self.admission.refuse(Class::CatchUps)),
         }
     }
 
-    /// A small read always passes, since a lock's waiter watches from a past revision.
-    pub(crate) fn check(&self, bytes: usize) -> Result<(), Refusal> {
-        match bytes < COUNTED_BYTES {
-            true => Ok(()),
-            false => self.check_room(),
-        }
-    }
-
-    /// Counts a read's data until the result is dropped. After a refusal, drop the data.
+    /// Counts a read's data until the result is dropped.
     pub(crate) fn hold(&self, bytes: usize) -> Result<Intake, Refusal> {
         self.check(bytes)?;
-        let mut intake = Intake::new(&self.admission, self.budget, &self.connection_bytes);
+        let (budget, held) = self.share(bytes);
+        let mut intake = Intake::new(&self.admission, *budget, held);
         intake.add(bytes);
         Ok(intake)
     }
@@ -59,7 +70,7 @@ impl ReadAhead {
 impl Admission {
     /// Whether streams hold so much that a connection may have used its share.
     pub(super) fn is_read_ahead_scarce(&self) -> bool {
-        [Budget::OldEvents, Budget::LargeRevisions, Budget::KeyLists]
+        [Budget::Pieces, Budget::LargeRevisions, Budget::KeyLists]
             .into_iter()
             .any(|it| !self.is_within_share(it, self.intake_bytes[it as usize].load(Relaxed)))
     }
@@ -70,32 +81,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn connections_share_a_budget_that_small_reads_may_exceed() {
+    fn connections_share_a_budget_that_small_reads_do_not_need() {
         let admission = Arc::new(crate::admission::tests::start().0);
-        let connect = || ReadAhead::new(&admission, Budget::OldEvents);
+        let connect = || ReadAhead::new(&admission, Budget::KeyLists);
         let fill = |it: ReadAhead| Vec::from_iter((0..1_000).flat_map(|_| it.hold(1 << 20)));
         assert!(!admission.is_read_ahead_scarce());
         let first = fill(connect());
         assert_eq!(first.len(), 129);
-        assert!(connect().check_room().is_ok() && admission.is_read_ahead_scarce());
+        assert!(connect().check(1 << 20).is_ok() && admission.is_read_ahead_scarce());
         let others = Vec::from_iter((0..20).flat_map(|_| fill(connect())));
         assert_eq!(others.len(), 128);
-        assert!(connect().check_room().is_err() && connect().hold(1_000).is_ok());
+        assert!(connect().check(1 << 20).is_err() && connect().hold(100_000).is_ok());
         drop(first);
-        assert!(connect().check_room().is_ok());
+        assert!(connect().check(1 << 20).is_ok());
     }
 
     #[test]
-    fn a_full_budget_stops_no_other_reads_but_unread_answers_stop_all() {
+    fn a_full_budget_stops_no_other_reads_but_unread_answers_do() {
         let admission = Arc::new(crate::admission::tests::start().0);
         admission.memory.note(700 << 20);
         let connect = |budget| ReadAhead::new(&admission, budget);
         let _revision = connect(Budget::LargeRevisions).hold(100 << 20).unwrap();
-        assert!(connect(Budget::LargeRevisions).check_room().is_err());
+        assert!(connect(Budget::LargeRevisions).check(1 << 20).is_err());
         assert!(admission.check_answer(COUNTED_BYTES).is_ok());
-        let others = [Budget::OldEvents, Budget::KeyLists].map(connect);
-        assert!(others.iter().all(|it| it.check_room().is_ok()));
+        let other = connect(Budget::KeyLists);
+        let passes = || [1_000, 100_000, 1 << 20].map(|it| other.check(it).is_ok());
+        assert_eq!(passes(), [true; 3]);
         let _unread = admission.unsent(20 << 20);
-        assert!(others.iter().all(|it| it.check_room().is_err()));
+        assert_eq!(passes(), [true, false, false]);
     }
 }

@@ -9,6 +9,7 @@ use quorate_types::{ClusterMode, Revision};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
+use super::Budget;
 use super::cgroup::Cgroups;
 use super::pressure::Pressure;
 use crate::api::ApiState;
@@ -70,8 +71,9 @@ async fn follow_streams(api: &ApiState) {
         let streams = Arc::clone(&admission.slow_streams);
         streams.note_compacted(api.publisher.version().state.kv().compacted());
         let pressure = admission.memory.pressure();
-        let are_others_refused =
-            pressure >= Pressure::Tight || pressure >= Pressure::Short && admission.has_backlog();
+        let are_others_refused = pressure >= Pressure::Tight
+            || pressure >= Pressure::Short && admission.has_backlog()
+            || !admission.is_within_share(Budget::Pieces, 0);
         let end_slow = move || streams.end(Instant::now(), are_others_refused);
         if (admission.memory.is_half_full() || admission.is_read_ahead_scarce())
             && let Ok(count @ 1..) = spawn_blocking(end_slow).await
@@ -164,6 +166,7 @@ async fn follow_queues(api: &ApiState) {
         admission.resize(farthest.unwrap_or_default());
         api.contact.note_round_trip(farthest.unwrap_or_default());
         admission.footprints.update_metric();
+        (admission.witness_log).note_members(&api.membership.borrow().configuration);
         let overload = admission.overload();
         api.metrics.overloaded.set(u8::from(overload.is_some()));
         users.values_mut().for_each(|it| *it = 0);

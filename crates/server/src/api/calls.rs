@@ -8,7 +8,7 @@ use quorate_coord::{Command, State};
 use quorate_heap::{BUFFER_BYTES_MIN, uncharged};
 use quorate_replica::admission::{Class, WriteCost};
 use quorate_replica::{Proposal, Refusal, Request, Response, Status};
-use quorate_types::{LogIndex, Revision};
+use quorate_types::{LogIndex, Revision, SessionId};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
@@ -35,7 +35,7 @@ fn releases(command: &Command, state: &State) -> bool {
             && state.kv().get(it.range.key.as_bytes()).is_some_and(|it| it.lease != 0))
     };
     match command {
-        Command::RevokeLease { .. } => true,
+        Command::RevokeLease { id, .. } => state.session(SessionId(*id)).is_some(),
         // An election's `Resign`.
         Command::Kv {
             op: KvOp::Txn(txn), ..
@@ -133,6 +133,7 @@ impl Calls {
         let is_release = releases(&proposal.command, &version.state);
         if cost.class != Class::VitalWrites && !is_release {
             self.admission.check_rate(&version.state, user.as_str())?;
+            self.admission.check_witness_log(&proposal.command, cost)?;
         }
         // A waiting call must not keep an old version in memory.
         drop(version);

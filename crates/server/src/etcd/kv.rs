@@ -11,7 +11,7 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use super::answers::LARGE_BYTES;
-use super::reservation::reserve_read;
+use super::reservation::{key_list_bytes, reserve_read};
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
 use crate::admission::read_ahead::ReadAhead;
 use crate::admission::turn::Pace;
@@ -115,16 +115,16 @@ impl Kv for Etcd {
             &caller,
             KvOp::Range(range.clone()),
             move |version, header| {
-                let reply = version
-                    .state
-                    .kv()
-                    .range(&range)
-                    .map_err(|e| errors::of_kv(&e))?;
+                let store = version.state.kv();
+                let reserve = |bytes| admission.reserve_answer(bytes).map_err(errors::of_refusal);
+                let list_bytes = key_list_bytes(store, &range);
+                let reserved = reserve(list_bytes)?;
+                let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
                 let bytes = reply.kvs.iter().map(convert::size_bytes).sum();
                 // With short keys, converting them takes more memory than the answer itself.
                 let converted = reply.kvs.iter().map(convert::memory_bytes).sum::<usize>();
-                (admission.check_answer(copies * (converted + bytes)))
-                    .map_err(errors::of_refusal)?;
+                drop(reserved);
+                let _reserved = reserve(list_bytes + copies * (converted + bytes))?;
                 Ok((convert::range_response(&reply, header), bytes))
             },
         )
@@ -144,20 +144,22 @@ impl Kv for Etcd {
         drop(version);
         let admission = Arc::clone(&self.api.calls.admission);
         let key_lists = ReadAhead::new(&admission, Budget::KeyLists);
+        let pace = Pace::new(Arc::clone(&admission), caller.sharer());
         let read = self.read_aside(
             &caller,
             KvOp::Range(range.clone()),
             move |version, header| {
-                let reply = version.state.kv().range(&range);
-                let reply = reply.map_err(|e| errors::of_kv(&e))?;
-                // The values are shared with the key space until their part is due.
-                let bytes = size_of_val(reply.kvs.as_slice());
+                let store = version.state.kv();
+                let bytes = key_list_bytes(store, &range);
+                let _reserved = admission
+                    .reserve_answer(bytes)
+                    .map_err(errors::of_refusal)?;
                 let memory = key_lists.hold(bytes).map_err(errors::of_refused_stream)?;
-                Ok(((parts(reply, header), memory), bytes))
+                let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
+                Ok(((parts(reply, header), memory), 0))
             },
         );
         let (parts, memory) = read.await?.into_inner();
-        let pace = Pace::new(admission, caller.sharer());
         let sending = Some((parts, pace, memory));
         let parts = futures_util::stream::unfold(sending, async |sending| {
             let (mut parts, mut pace, memory) = sending?;

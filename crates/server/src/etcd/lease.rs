@@ -284,7 +284,8 @@ impl Lease for Etcd {
                 auth.check_lease_read(user, lease, &version.state.kv().lease_lookup())
             })?;
             let needed: usize = keys().map(convert::answer_bytes).sum();
-            (admission.check_answer(copies * needed)).map_err(errors::of_refusal)?;
+            let _reserved =
+                (admission.reserve_answer(copies * needed)).map_err(errors::of_refusal)?;
             answer.keys = keys().map(convert::bytes).collect();
             let bytes = prost::Message::encoded_len(&answer);
             Ok((answer, bytes))

@@ -1,7 +1,7 @@
-//! Sets memory aside for a write or a transaction, or refuses it. Later it would be too late: every
-//! server applies it and builds its answer, again at each restart.
+//! Sets memory aside for a read or a write, or refuses it. Later it would be too late: every
+//! server applies a write and builds its answer, again at each restart.
 
-use quorate_coord::kv::{DeleteRange, KvOp, KvOpReply, KvStore, Range};
+use quorate_coord::kv::{DeleteRange, KeyValue, KvOp, KvOpReply, KvStore, Range};
 use tonic::Status;
 
 use super::kv::MANY_KEYS;
@@ -72,6 +72,12 @@ pub(super) fn reserve_read(
     let bytes = copies * (store.memory_for(op, usize::MAX, room)).expect("it may visit all keys");
     check_room(bytes, room)?;
     admission.reserve(bytes).map_err(errors::of_refusal)
+}
+
+/// The memory of a range's list of keys. Their bytes are shared with the key space.
+pub(super) fn key_list_bytes(store: &KvStore, range: &Range) -> usize {
+    // A read first collects references, in a list that doubles.
+    store.range_len(range) * (size_of::<KeyValue>() + 2 * size_of::<&KeyValue>())
 }
 
 impl Etcd {

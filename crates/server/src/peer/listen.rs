@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use futures_util::StreamExt;
-use quorate_replica::{Input, Lane};
+use quorate_consensus::Message;
+use quorate_replica::{Input, Lane, PeerMessage};
 use quorate_types::{ConfigEpoch, FeatureLevel, ReplicaId};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -347,6 +348,22 @@ impl Shared {
         }
     }
 
+    /// Whether to drop a piece of a witness's long log, because memory is tight and the snapshot
+    /// under way will free the earlier pieces. The next round of the election fetches it again.
+    async fn outruns_snapshot(&self, peer: ReplicaId, message: &PeerMessage) -> bool {
+        let PeerMessage::Consensus(Message::Suffix { entries, end, .. }) = message else {
+            return false;
+        };
+        let is_witness = self.members.borrow().configuration.is_witness(peer);
+        let has_more = entries.last().is_some_and(|it| it.index < end.index);
+        if !(is_witness && has_more && self.peers.memory.is_tight()) {
+            return false;
+        }
+        let (sender, status) = tokio::sync::oneshot::channel();
+        self.inbox.push_status(sender);
+        status.await.is_ok_and(|it| it.is_saving)
+    }
+
     async fn read(self: Arc<Self>, accepted: Accepted) {
         let Accepted {
             mut stream,
@@ -385,6 +402,9 @@ impl Shared {
             }
             match quorate_codec::decode_peer(&frame) {
                 Ok(message) => {
+                    if self.outruns_snapshot(peer, &message).await {
+                        continue;
+                    }
                     if let Some(message) = self.record.take(peer, message) {
                         self.inbox.push_peer(peer, message, frame.len()).await;
                     }

@@ -312,8 +312,8 @@ mod tests {
         space.put("lock", "");
         hub.lock()
             .dispatch(hub.publisher.version().state.kv(), &mut Vec::new());
-        let full = [Budget::OldEvents, Budget::LargeRevisions]
-            .map(|it| ReadAhead::new(&hub.admission, it).hold(1 << 30));
+        let hold = |bytes| ReadAhead::new(&hub.admission, Budget::LargeRevisions).hold(bytes);
+        let full = Vec::from_iter([1 << 19, 1 << 20].repeat(1_000).into_iter().flat_map(hold));
         let first_events = |range, start_revision| {
             let (stream, mut reader) = hub.open(crate::tls::anonymous());
             stream.create(&KvWatchSpec {

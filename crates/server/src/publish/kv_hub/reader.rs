@@ -20,8 +20,10 @@ const MEMORY_PAUSE: Duration = Duration::from_millis(500);
 /// The outcome of reading a piece of the history.
 enum Scan {
     Read(Vec<KvNotice>, Option<Intake>),
-    /// Other streams have to send their events first.
-    NoRoomIn(ReadAhead),
+    /// Other streams have to send their events before these fit.
+    NoRoom {
+        bytes: usize,
+    },
     /// The revision does not fit into the server's free memory.
     TooLarge,
 }
@@ -29,13 +31,12 @@ enum Scan {
 pub(crate) struct KvReader {
     stream: Arc<KvStream>,
     turn: Turn,
-    old_events: ReadAhead,
-    large_revisions: ReadAhead,
+    budget: ReadAhead,
     /// The next scan of old changes, to run once the last notices were sent.
     catch_up: Option<KvCatchUp>,
     piece_memory: Option<Intake>,
-    /// The budget that refused the last scan, which is repeated only once that has room.
-    refused_by: Option<ReadAhead>,
+    /// The size of the last scan if it was refused. It is repeated only once that fits.
+    refused_bytes: Option<usize>,
     too_large_since: Option<Instant>,
 }
 
@@ -44,12 +45,11 @@ impl KvReader {
         let admission = &stream.hub.admission;
         Self {
             turn: Turn::new(Arc::clone(admission), user, Arc::clone(&stream.wake)),
-            old_events: ReadAhead::new(admission, Budget::OldEvents),
-            large_revisions: ReadAhead::new(admission, Budget::LargeRevisions),
+            budget: ReadAhead::new(admission, Budget::LargeRevisions),
             stream,
             catch_up: None,
             piece_memory: None,
-            refused_by: None,
+            refused_bytes: None,
             too_large_since: None,
         }
     }
@@ -76,9 +76,9 @@ impl KvReader {
             stream.room.notify_one();
             if taken.catch_up.is_none() {
                 self.turn.give_up();
-                (self.refused_by, self.too_large_since) = (None, None);
+                (self.refused_bytes, self.too_large_since) = (None, None);
             }
-            let lacks_room = (self.refused_by.as_ref()).is_some_and(|it| it.check_room().is_err());
+            let lacks_room = (self.refused_bytes).is_some_and(|it| self.budget.check(it).is_err());
             if lacks_room {
                 self.turn.pause();
             }
@@ -97,12 +97,12 @@ impl KvReader {
     async fn catch_up(&mut self, catch_up: KvCatchUp) -> Vec<KvNotice> {
         match self.scan(catch_up).await {
             Some(Scan::Read(notices, memory)) => {
-                (self.refused_by, self.too_large_since) = (None, None);
+                (self.refused_bytes, self.too_large_since) = (None, None);
                 self.piece_memory = memory;
                 return notices;
             }
-            Some(Scan::NoRoomIn(budget)) => {
-                (self.refused_by, self.too_large_since) = (Some(budget), None);
+            Some(Scan::NoRoom { bytes }) => {
+                (self.refused_bytes, self.too_large_since) = (Some(bytes), None);
             }
             Some(Scan::TooLarge) => {
                 self.too_large_since.get_or_insert_with(Instant::now);
@@ -117,15 +117,11 @@ impl KvReader {
     async fn scan(&self, catch_up: KvCatchUp) -> Option<Scan> {
         let (hub, version) = (&self.stream.hub, self.stream.hub.publisher.version());
         if catch_up.large_revision(version.state.kv()).is_none() {
-            return Some(settle(
-                hub,
-                catch_up.scan(version.state.kv()),
-                &self.old_events,
-            ));
+            return Some(settle(hub, catch_up.scan(version.state.kv()), &self.budget));
         }
         drop(version);
         // The stream must stay open until the thread has settled its scan.
-        let (stream, budget) = (Arc::clone(&self.stream), self.large_revisions.clone());
+        let (stream, budget) = (Arc::clone(&self.stream), self.budget.clone());
         let may_give_up = (self.too_large_since).is_some_and(|it| it.elapsed() > MEMORY_WAIT_MAX);
         let read = move || scan_large(&stream.hub, catch_up, &budget, may_give_up);
         self.turn.read_large(read).await
@@ -133,9 +129,10 @@ impl KvReader {
 }
 
 fn settle(hub: &KvHub, caught: KvCaught, budget: &ReadAhead) -> Scan {
-    match budget.hold(caught.memory_bytes()) {
+    let bytes = caught.memory_bytes();
+    match budget.hold(bytes) {
         Ok(memory) => Scan::Read(hub.lock().settle(caught), Some(memory)),
-        Err(_) => Scan::NoRoomIn(budget.clone()),
+        Err(_) => Scan::NoRoom { bytes },
     }
 }
 
@@ -149,7 +146,7 @@ fn scan_large(hub: &KvHub, mut catch_up: KvCatchUp, budget: &ReadAhead, may_give
     };
     let mut reserve = |room| {
         let bytes = catch_up.fit(store, revision, room);
-        (budget.check(bytes)).map_err(|_| Scan::NoRoomIn(budget.clone()))?;
+        (budget.check(bytes)).map_err(|_| Scan::NoRoom { bytes })?;
         admission.reserve(bytes).map_err(|_| Scan::TooLarge)
     };
     // For all watches, or else for the oldest alone.
