@@ -16,6 +16,7 @@ mod check;
 mod store;
 
 mod compact;
+pub(crate) mod effort;
 mod hash;
 mod history;
 mod image;

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use quorate_types::SessionId;
 
 use crate::command::{Command, Envelope, Subcommand};
+use crate::kv::effort::{key_effort, sum_up_to};
 use crate::kv::{KeyRange, KvCaller, KvOp, SortTarget};
 use crate::state::State;
 
@@ -79,7 +80,7 @@ impl State {
             Command::Access { .. } | Command::RaiseFeatureLevel { .. } => {
                 self.enforcing_effort(command)
             }
-            Command::Advance => self.kv.sweep_effort(),
+            Command::Advance => self.kv.sweep_effort(enough),
             Command::Decide { change, .. } => self
                 .asked_command(*change)
                 .map_or(1, |command| self.command_effort(command, enough)),
@@ -110,7 +111,8 @@ impl State {
 
     /// What the end or the revocation of a session changes.
     fn session_effort(&self, id: SessionId, enough: usize) -> usize {
-        1 + self.seat_size(id) + self.kv.lease_keys(id.0).take(enough).count()
+        1 + self.seat_size(id)
+            + sum_up_to(self.kv.lease_keys(id.0).map(|it| key_effort(it)), enough)
     }
 
     /// An operation's effort plus that of its permission check, which visits its leases' keys.
@@ -129,9 +131,9 @@ impl State {
     }
 
     fn kv_effort(&self, op: &KvOp, enough: usize) -> usize {
-        let keys = |range: &KeyRange| 1 + self.kv.count_up_to(range, enough);
+        let keys = |range: &KeyRange| key_effort(&range.key) + self.kv.range_effort(range, enough);
         match op {
-            KvOp::Put(_) => 1,
+            KvOp::Put(put) => key_effort(&put.key),
             // It also visits the keys that were deleted since.
             KvOp::Range(read) if read.revision > 0 && !read.range.range_end.is_empty() => enough,
             // Sorting compares each value several times, and one may take a megabyte.

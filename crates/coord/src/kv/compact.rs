@@ -2,6 +2,8 @@
 //!
 //! The compacted revision itself can still be read, and watches may start there.
 
+use super::commands::SWEPT_MAX;
+use super::effort::{key_effort, sum_up_to};
 use super::{KvError, KvStore};
 
 impl KvStore {
@@ -52,14 +54,24 @@ impl KvStore {
         false
     }
 
-    /// How many changes the last sweep of a compaction processes together: those of the compacted
-    /// revision itself.
-    pub(crate) fn sweep_effort(&self) -> usize {
+    /// The effort of the next sweep beyond its budget: long keys, and the changes of the compacted
+    /// revision itself, which the last sweep processes together.
+    pub(crate) fn sweep_effort(&self, enough: usize) -> usize {
         let compacted = self.compacted();
         if self.swept == compacted {
             return 1;
         }
-        1 + self.index.position(compacted + 1) - self.index.position(compacted)
+        let next = self
+            .index
+            .changes(0)
+            .take(SWEPT_MAX)
+            .take_while(|it| it.mod_revision() < compacted);
+        let long_keys = next.map(|it| key_effort(it.key()) - 1);
+        let last = self
+            .index
+            .changes_of(compacted, 0)
+            .map(|it| key_effort(it.key()));
+        1 + sum_up_to(long_keys.chain(last), enough)
     }
 
     /// The history that has the oldest change, if that is compacted.
