@@ -123,9 +123,14 @@ impl<C: Payload> Consensus<C> {
         if self.stopped {
             return compacted;
         }
+        let needless = match self.droppable() {
+            // A restart takes the first entry before a snapshot as the log's base, and drops it.
+            droppable if droppable < saved => LogIndex(droppable.0.saturating_sub(1)),
+            _ => saved,
+        };
         let through = LogIndex(saved.0.saturating_sub(retain))
             .max(self.log.beyond(saved, RETAINED_BYTES_MAX))
-            .min(self.droppable());
+            .min(needless);
         if through > self.log.base().index {
             compacted = self.log.compact_through(through);
             let base = self.log.base();

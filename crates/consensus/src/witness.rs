@@ -42,6 +42,19 @@ impl<C: Payload> Consensus<C> {
         }
     }
 
+    /// The last entry that a witness's snapshot may cover. Its log keeps the entries all the same,
+    /// but after a restart it knows that they are committed, so a voter that fetches them can free
+    /// them.
+    #[must_use]
+    pub fn witness_position(&self) -> LogIndex {
+        // A restart drops the log's first entry if a snapshot covers it, and a whole log that ends
+        // before the snapshot.
+        match self.droppable().max(self.snapshot.last.index) > self.log.base().index {
+            true => self.commit.min(self.log.last_durable()),
+            false => self.droppable(),
+        }
+    }
+
     /// Whether a configuration that may still be in force has witnesses.
     pub(crate) fn may_have_witnesses(&self) -> bool {
         let mut in_force = self.history.from(self.commit);
@@ -60,8 +73,7 @@ impl<C: Payload> Consensus<C> {
         if !self.is_witness() {
             return 0;
         }
-        // All members held what its snapshot covers when that was saved.
-        let held = self.droppable().max(self.snapshot.last.index);
+        let held = self.droppable().max(self.log.base().index);
         self.commit.0 - held.0
     }
 

@@ -288,9 +288,9 @@ impl Replica {
         }
     }
 
-    /// Counts the entries that this witness may drop towards its next snapshot. Returns the last.
-    fn count_droppable(&mut self, now: Time) -> LogIndex {
-        let through = self.consensus.droppable();
+    /// Counts the entries that this witness has passed towards its next snapshot. Returns the last.
+    fn count_passed(&mut self, now: Time) -> LogIndex {
+        let through = self.consensus.witness_position();
         let counted = (self.applied.counted).max(self.consensus.snapshot().last.index);
         if counted < through {
             for entry in self.consensus.entries(counted.next(), through) {
@@ -305,9 +305,8 @@ impl Replica {
 
     /// Orders a snapshot if enough was applied since the last one. Only one at a time.
     pub(crate) fn maybe_snapshot(&mut self, now: Time, out: &mut Vec<Output>) {
-        // A witness covers only what its log need not keep.
         let through = if self.is_witness() {
-            self.count_droppable(now)
+            self.count_passed(now)
         } else {
             self.applied.index
         };
@@ -381,7 +380,8 @@ impl Replica {
         orders: &mut Vec<Order<Envelope>>,
         out: &mut Vec<Output>,
     ) {
-        if !self.applied.owes_compaction || !self.may_drop_saved() {
+        if !self.applied.owes_compaction || self.applied.saving.is_some() || !self.may_drop_saved()
+        {
             return;
         }
         self.applied.owes_compaction = false;

@@ -8,6 +8,9 @@ use quorate_types::{LogIndex, ReplicaId, Revision, Term};
 use crate::planning::PlannerFault;
 use crate::replica::Replica;
 
+/// More entries than a few pieces of a log have.
+const LONG_BACKLOG: u64 = 20_000;
+
 /// One replica at one moment.
 #[derive(Clone, Debug)]
 pub struct Status {
@@ -33,8 +36,8 @@ pub struct Status {
     pub expiry_lag: Option<Duration>,
     /// For how long a write has waited while the disk finished none, if that is a stall.
     pub disk_stalled: Option<Duration>,
-    /// Whether a snapshot is being saved.
-    pub is_saving: bool,
+    /// Whether work is under way that will shorten the log: a snapshot, or a long backlog to apply.
+    pub will_free_log: bool,
     /// The number of waiting calls.
     pub calls: usize,
     /// The timing in force, as far as this replica knows.
@@ -66,7 +69,8 @@ impl Status {
             sessions: serving.map(|serving| serving.leases.len()),
             expiry_lag: serving.map(|serving| serving.leases.overdue(replica.last_step)),
             disk_stalled: replica.disk_stalled(),
-            is_saving: replica.applied.saving.is_some(),
+            will_free_log: replica.applied.saving.is_some()
+                || replica.commit().0 > replica.applied.index.0 + LONG_BACKLOG,
             calls: replica.pending.len(),
             pace: replica.consensus.pace().clone(),
             progress: replica.consensus.progress(),

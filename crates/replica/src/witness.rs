@@ -46,7 +46,7 @@ impl Replica {
         self.save_bare(meta, out);
     }
 
-    /// Orders a snapshot of the position `index`, after which the log may drop earlier entries.
+    /// Orders a snapshot of the position `index`, which is committed.
     /// `None` if the configuration there does not have this replica as a witness yet: started from
     /// it, the replica would take itself for a member that lost its state.
     pub(crate) fn save_place(

@@ -347,8 +347,9 @@ impl World {
         let consensus = running.replica.consensus();
         let last = consensus.snapshot().last.index.0;
         let kept = (last + 1).saturating_sub(consensus.first_index().0);
-        // With witnesses, it may have to keep entries that others lack.
-        let needed = last.saturating_sub(consensus.droppable().0);
+        // With witnesses, it may have to keep entries that others lack, and a base for them.
+        let lacked = last.saturating_sub(consensus.droppable().0);
+        let needed = lacked + u64::from(lacked > 0);
         let look = Look {
             counts: vec![(
                 "entries kept before a snapshot",

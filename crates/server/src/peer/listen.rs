@@ -348,7 +348,7 @@ impl Shared {
         }
     }
 
-    /// Whether to drop a piece of a witness's long log, because memory is tight and the snapshot
+    /// Whether to drop a piece of a witness's long log, because memory is tight and work
     /// under way will free the earlier pieces. The next round of the election fetches it again.
     async fn outruns_snapshot(&self, peer: ReplicaId, message: &PeerMessage) -> bool {
         let PeerMessage::Consensus(Message::Suffix { entries, end, .. }) = message else {
@@ -361,7 +361,7 @@ impl Shared {
         }
         let (sender, status) = tokio::sync::oneshot::channel();
         self.inbox.push_status(sender);
-        status.await.is_ok_and(|it| it.is_saving)
+        status.await.is_ok_and(|it| it.will_free_log)
     }
 
     async fn read(self: Arc<Self>, accepted: Accepted) {
