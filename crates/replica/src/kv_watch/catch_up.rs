@@ -36,12 +36,15 @@ pub struct KvCaught {
 }
 
 impl KvCaught {
-    /// The memory that sending its events takes. An event that several watches share counts once.
+    /// The memory that sending its events takes. An event that several watches share counts once,
+    /// but keeps its encoding.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         let (mut held, mut encoded) = (0, 0);
         for event in self.found.values().flatten() {
-            held += EVENT_BYTES / Arc::strong_count(event) + size_of::<Arc<KvEvent>>();
+            let watches = Arc::strong_count(event);
+            let cached = usize::from(watches > 1) * event.size_bytes().min(ENCODED_BYTES_MAX);
+            held += (EVENT_BYTES + cached) / watches + size_of::<Arc<KvEvent>>();
             encoded += event.size_bytes();
         }
         held + encoded.min(ENCODED_BYTES_MAX)

@@ -10,7 +10,10 @@ use quorate_replica::Refusal;
 use quorate_replica::admission::Class;
 
 use super::footprint::Footprint;
-use super::{Admission, BULK_ANSWER_BYTES, Budget, COUNTED_BYTES, Intake};
+use super::{Admission, Budget, COUNTED_BYTES, Intake};
+
+/// An ordinary piece of the history is smaller.
+const BULK_BYTES: usize = 2 << 20;
 
 /// A budget, and what one connection holds of it.
 type Share = (Budget, Arc<AtomicUsize>);
@@ -38,7 +41,7 @@ impl ReadAhead {
     }
 
     fn share(&self, bytes: usize) -> &Share {
-        match bytes < BULK_ANSWER_BYTES {
+        match bytes < BULK_BYTES {
             true => &self.small,
             false => &self.bulk,
         }
@@ -84,16 +87,16 @@ mod tests {
     fn connections_share_a_budget_that_small_reads_do_not_need() {
         let admission = Arc::new(crate::admission::tests::start().0);
         let connect = || ReadAhead::new(&admission, Budget::KeyLists);
-        let fill = |it: ReadAhead| Vec::from_iter((0..1_000).flat_map(|_| it.hold(1 << 20)));
+        let fill = |it: ReadAhead| Vec::from_iter((0..1_000).flat_map(|_| it.hold(BULK_BYTES)));
         assert!(!admission.is_read_ahead_scarce());
         let first = fill(connect());
-        assert_eq!(first.len(), 129);
-        assert!(connect().check(1 << 20).is_ok() && admission.is_read_ahead_scarce());
+        assert_eq!(first.len(), 65);
+        assert!(connect().check(BULK_BYTES).is_ok() && admission.is_read_ahead_scarce());
         let others = Vec::from_iter((0..20).flat_map(|_| fill(connect())));
-        assert_eq!(others.len(), 128);
-        assert!(connect().check(1 << 20).is_err() && connect().hold(100_000).is_ok());
+        assert_eq!(others.len(), 64);
+        assert!(connect().check(BULK_BYTES).is_err() && connect().hold(100_000).is_ok());
         drop(first);
-        assert!(connect().check(1 << 20).is_ok());
+        assert!(connect().check(BULK_BYTES).is_ok());
     }
 
     #[test]
@@ -102,10 +105,10 @@ mod tests {
         admission.memory.note(700 << 20);
         let connect = |budget| ReadAhead::new(&admission, budget);
         let _revision = connect(Budget::LargeRevisions).hold(100 << 20).unwrap();
-        assert!(connect(Budget::LargeRevisions).check(1 << 20).is_err());
+        assert!(connect(Budget::LargeRevisions).check(BULK_BYTES).is_err());
         assert!(admission.check_answer(COUNTED_BYTES).is_ok());
         let other = connect(Budget::KeyLists);
-        let passes = || [1_000, 100_000, 1 << 20].map(|it| other.check(it).is_ok());
+        let passes = || [1_000, 100_000, BULK_BYTES].map(|it| other.check(it).is_ok());
         assert_eq!(passes(), [true; 3]);
         let _unread = admission.unsent(20 << 20);
         assert_eq!(passes(), [true, false, false]);

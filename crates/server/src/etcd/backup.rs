@@ -16,6 +16,7 @@ use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
 use super::{Caller, Etcd};
+use crate::admission::blocking::run_admitted;
 
 /// Bytes of a snapshot in one message, as in etcd.
 const CHUNK_BYTES: usize = 32 * 1024;
@@ -24,6 +25,9 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Further backups wait.
 static RUNNING: Semaphore = Semaphore::const_new(8);
+
+/// Measuring a backup takes seconds, for which it must not hold up range reads.
+static MEASURING: Semaphore = Semaphore::const_new(1);
 
 type Chunk = Result<pb::SnapshotResponse, Status>;
 
@@ -95,10 +99,8 @@ impl Etcd {
         };
         let snapshot =
             move |to: &mut dyn Write| quorate_codec::write_snapshot(&meta, &version.state, to);
-        let measured = self.aside(caller, || {
-            Ok((BackupWriter::new(snapshot).map_err(|it| failed(&it))?, 0))
-        });
-        let writer = measured.await?.into_inner();
+        let measured = run_admitted(MEASURING.acquire(), || BackupWriter::new(snapshot)).await;
+        let writer = (measured.expect("it is never closed")).map_err(|it| failed(&it))?;
         let (sender, mut receiver) = mpsc::channel(16);
         let chunks = Chunks {
             sender,

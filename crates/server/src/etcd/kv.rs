@@ -153,7 +153,7 @@ impl Kv for Etcd {
                 let bytes = key_list_bytes(store, &range);
                 let _reserved = admission
                     .reserve_answer(bytes)
-                    .map_err(errors::of_refusal)?;
+                    .map_err(errors::of_refused_stream)?;
                 let memory = key_lists.hold(bytes).map_err(errors::of_refused_stream)?;
                 let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
                 Ok(((parts(reply, header), memory), 0))
@@ -233,6 +233,7 @@ impl Kv for Etcd {
         let op = KvOp::Txn(convert::txn(&request)?);
         super::reservation::check_pairs(&op)?;
         checked(kv::check(&op, TXN_OPS_MAX))?;
+        self.check_visits(&caller, &op).await?;
         if let Some(Serializable(serializable)) = reads_only(&request) {
             return self.read_txn(&caller, serializable, op).await;
         }

@@ -1,6 +1,8 @@
 //! Sets memory aside for a read or a write, or refuses it. Later it would be too late: every
 //! server applies a write and builds its answer, again at each restart.
 
+use std::sync::Arc;
+
 use quorate_coord::kv::{DeleteRange, KeyValue, KvOp, KvOpReply, KvStore, Range};
 use tonic::Status;
 
@@ -10,6 +12,8 @@ use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
 
 /// Each range may visit each put, at the port and again on every server.
 const PAIRS_MAX: usize = 10_000_000;
+/// How many keys a transaction may visit beyond twice the key space. Nothing can cancel it.
+const EXTRA_VISITS_MAX: usize = 10_000_000;
 /// How much memory deletions may take between two compactions, once none is left.
 const UNCOMPACTED_BYTES_MAX: u64 = 8 << 20;
 
@@ -39,6 +43,22 @@ pub(super) fn check_pairs(op: &KvOp) -> Result<(), Status> {
             )))
         }
         _ => Ok(()),
+    }
+}
+
+/// Counts the comparisons and reads of ranges.
+fn count_scans(op: &KvOp) -> usize {
+    match op {
+        KvOp::Range(read) => usize::from(!read.range.range_end.is_empty()),
+        KvOp::Txn(txn) => {
+            let compared = txn
+                .compare
+                .iter()
+                .filter(|it| !it.range.range_end.is_empty());
+            let ops = txn.success.iter().chain(&txn.failure);
+            compared.count() + ops.map(count_scans).sum::<usize>()
+        }
+        KvOp::Put(_) | KvOp::DeleteRange(_) => 0,
     }
 }
 
@@ -81,6 +101,29 @@ pub(super) fn key_list_bytes(store: &KvStore, range: &Range) -> usize {
 }
 
 impl Etcd {
+    /// Refuses a transaction whose overlapping ranges would hold up other requests for long.
+    pub(super) async fn check_visits(&self, caller: &Caller, op: &KvOp) -> Result<(), Status> {
+        let publisher = &self.api.publisher;
+        let is_quick = || publisher.version().state.kv().scan_effort(op, MANY_KEYS) < MANY_KEYS;
+        if count_scans(op) <= 2 || is_quick() {
+            return Ok(());
+        }
+        let (publisher, op) = (Arc::clone(publisher), op.clone());
+        let check = move || {
+            let version = publisher.version();
+            let store = version.state.kv();
+            let visits_max = 2 * store.key_count() as usize + EXTRA_VISITS_MAX;
+            match store.scan_effort(&op, visits_max + 1) > visits_max {
+                true => Err(Status::resource_exhausted(format!(
+                    "quorate: the transaction's comparisons and reads visit more than \
+                     {visits_max} keys; narrow their ranges, or send it in parts"
+                ))),
+                false => Ok(((), 0)),
+            }
+        };
+        self.aside(caller, check).await.map(drop)
+    }
+
     /// Keep the result until the answer is built.
     pub(super) async fn reserve(
         &self,

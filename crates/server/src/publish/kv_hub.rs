@@ -313,7 +313,7 @@ mod tests {
         hub.lock()
             .dispatch(hub.publisher.version().state.kv(), &mut Vec::new());
         let hold = |bytes| ReadAhead::new(&hub.admission, Budget::LargeRevisions).hold(bytes);
-        let full = Vec::from_iter([1 << 19, 1 << 20].repeat(1_000).into_iter().flat_map(hold));
+        let full = Vec::from_iter([1 << 20, 2 << 20].repeat(1_000).into_iter().flat_map(hold));
         let first_events = |range, start_revision| {
             let (stream, mut reader) = hub.open(crate::tls::anonymous());
             stream.create(&KvWatchSpec {

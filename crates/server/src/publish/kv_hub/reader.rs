@@ -78,6 +78,14 @@ impl KvReader {
                 self.turn.give_up();
                 (self.refused_bytes, self.too_large_since) = (None, None);
             }
+            if taken
+                .notices
+                .iter()
+                .any(|it| matches!(it, KvNotice::Canceled { .. }))
+            {
+                // The other watches may need less.
+                self.refused_bytes = None;
+            }
             let lacks_room = (self.refused_bytes).is_some_and(|it| self.budget.check(it).is_err());
             if lacks_room {
                 self.turn.pause();
