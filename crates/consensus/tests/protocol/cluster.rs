@@ -330,10 +330,15 @@ impl Cluster {
     }
 
     fn install(&mut self, id: ReplicaId, from: ReplicaId, meta: &SnapshotMeta) {
-        // The bytes stand for the sender's applied entries. Any replica that still has them can
-        // supply them.
+        // The bytes stand for the sender's applied entries.
         let count = usize::try_from(meta.last.index.0).unwrap();
-        let image = self.replicas[&from].applied[..count].to_vec();
+        // A witness can start beyond the snapshot of a sender that has restarted meanwhile.
+        let sources = (self.replicas.iter())
+            .filter(|(it, _)| **it == from || meta.configuration.is_witness(id));
+        let image = sources
+            .map(|(_, it)| &it.applied)
+            .find(|it| it.len() >= count);
+        let image = image.expect("a replica has applied them")[..count].to_vec();
         let replica = self.replica(id);
         if meta.last.index > replica.disk.snapshot.last.index {
             replica.disk.snapshot = meta.clone();

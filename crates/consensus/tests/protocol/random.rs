@@ -358,7 +358,11 @@ impl Run {
 
     fn snapshot(&mut self, id: ReplicaId) {
         let core = self.cluster.core(id);
-        let (from, through) = (core.snapshot().last.index.0, core.droppable().0);
+        let through = match core.is_witness() {
+            true => core.witness_position(),
+            false => core.droppable(),
+        };
+        let (from, through) = (core.snapshot().last.index.0, through.0);
         if through > from {
             let index = LogIndex(self.rng.u64(from + 1..=through));
             let retain = self.rng.u64(0..3);
