@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_coord::kv::{DeleteRange, KeyValue, KvOp, KvOpReply, KvStore, Range};
 use tonic::Status;
 
-use super::kv::MANY_KEYS;
+use super::kv::{MANY_KEYS, check_rights};
 use super::{Caller, Etcd, errors};
 use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
 
@@ -108,18 +108,20 @@ impl Etcd {
         if count_scans(op) <= 2 || is_quick() {
             return Ok(());
         }
-        let (publisher, op) = (Arc::clone(publisher), op.clone());
+        let (publisher, sender, op) = (Arc::clone(publisher), caller.clone(), op.clone());
         let check = move || {
             let version = publisher.version();
             let store = version.state.kv();
             let visits_max = 2 * store.key_count() as usize + EXTRA_VISITS_MAX;
-            match store.scan_effort(&op, visits_max + 1) > visits_max {
-                true => Err(Status::resource_exhausted(format!(
-                    "quorate: the transaction's comparisons and reads visit more than \
-                     {visits_max} keys; narrow their ranges, or send it in parts"
-                ))),
-                false => Ok(((), 0)),
+            if store.scan_effort(&op, visits_max + 1) <= visits_max {
+                return Ok(((), 0));
             }
+            // The refusal below reveals roughly how many keys the ranges have.
+            check_rights(&version.state, &sender, &op)?;
+            Err(Status::resource_exhausted(format!(
+                "quorate: the transaction's comparisons and reads visit more than \
+                 {EXTRA_VISITS_MAX} keys; narrow their ranges, or send it in parts"
+            )))
         };
         self.aside(caller, check).await.map(drop)
     }
