@@ -168,7 +168,7 @@ impl<C: Payload> Consensus<C> {
             .to_vec();
         let term = self.hard_state.term;
         let commit = match self.starts_as_witness(self.config.id) {
-            // The receiver takes it for what this witness holds.
+            // The receiver may compact up to this index, so it must be on this witness's disk.
             true => self.commit.min(self.log.last_durable()),
             false => self.commit,
         };
@@ -308,7 +308,7 @@ impl<C: Payload> Consensus<C> {
             self.verified = self.verified.max(committed);
             out.push(Output::Committed { through: committed });
         }
-        // Otherwise this replica would keep the witness's whole log in memory until it leads.
+        // No witness lacks these entries, so this replica may compact them before it leads.
         if self.is_only_witness(from) {
             self.note_held(committed);
         }

@@ -124,7 +124,7 @@ impl<C: Payload> Consensus<C> {
             return compacted;
         }
         let needless = match self.droppable() {
-            // A restart takes the first entry before a snapshot as the log's base, and drops it.
+            // Keep a spare entry: a restart drops the log's first one if a snapshot covers it.
             droppable if droppable < saved => LogIndex(droppable.0.saturating_sub(1)),
             _ => saved,
         };

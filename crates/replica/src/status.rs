@@ -8,7 +8,7 @@ use quorate_types::{LogIndex, ReplicaId, Revision, Term};
 use crate::planning::PlannerFault;
 use crate::replica::Replica;
 
-/// More entries than a few pieces of a log have.
+/// The number of committed but unapplied entries from which apply counts as far behind.
 const LONG_BACKLOG: u64 = 20_000;
 
 /// One replica at one moment.
@@ -36,7 +36,7 @@ pub struct Status {
     pub expiry_lag: Option<Duration>,
     /// For how long a write has waited while the disk finished none, if that is a stall.
     pub disk_stalled: Option<Duration>,
-    /// Whether work is under way that will shorten the log: a snapshot, or a long backlog to apply.
+    /// Whether a snapshot is being saved, or apply is far behind. The log shrinks after either.
     pub will_free_log: bool,
     /// The number of waiting calls.
     pub calls: usize,

@@ -39,14 +39,7 @@ impl State {
     #[must_use]
     pub fn command_effort(&self, command: &Command, enough: usize) -> usize {
         let sessions = |ids: &mut dyn Iterator<Item = SessionId>| {
-            let mut sum = 0_usize;
-            for id in ids {
-                sum = sum.saturating_add(self.session_effort(id, enough));
-                if sum >= enough {
-                    break;
-                }
-            }
-            sum
+            sum_up_to(ids.map(|id| self.session_effort(id, enough)), enough)
         };
         match command {
             Command::CreateGroups { groups } => groups.len(),
@@ -143,16 +136,10 @@ impl State {
             KvOp::Range(read) => keys(&read.range),
             KvOp::DeleteRange(deletion) => keys(&deletion.range),
             KvOp::Txn(txn) => {
-                let mut sum = 1_usize;
                 let compared = txn.compare.iter().map(|compare| keys(&compare.range));
                 let ops = txn.success.iter().chain(&txn.failure);
-                for effort in compared.chain(ops.map(|op| self.kv_effort(op, enough))) {
-                    sum = sum.saturating_add(effort);
-                    if sum >= enough {
-                        break;
-                    }
-                }
-                sum
+                let efforts = compared.chain(ops.map(|op| self.kv_effort(op, enough)));
+                sum_up_to(std::iter::once(1).chain(efforts), enough)
             }
         }
     }

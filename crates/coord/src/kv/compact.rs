@@ -54,8 +54,8 @@ impl KvStore {
         false
     }
 
-    /// The effort of the next sweep beyond its budget: long keys, and the changes of the compacted
-    /// revision itself, which the last sweep processes together.
+    /// Estimates the work that [`SWEPT_MAX`] does not bound: comparing long keys, and the compacted
+    /// revision's own changes, which the last sweep processes all at once.
     pub(crate) fn sweep_effort(&self, enough: usize) -> usize {
         let compacted = self.compacted();
         if self.swept == compacted {

@@ -2,7 +2,7 @@
 
 use super::{KeyRange, KvOp, KvStore, SortTarget};
 
-/// Finding a key compares it with a dozen others, so each of these many bytes counts as a key.
+/// Long keys are slow to compare, so this many key bytes count as one more visit.
 const BYTES_PER_UNIT: usize = 512;
 
 pub(crate) fn key_effort(key: &[u8]) -> usize {

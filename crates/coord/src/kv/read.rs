@@ -8,7 +8,7 @@ use super::{
     TxnReply, Value,
 };
 
-/// A read with a limit collects twice as many keys and these, before it drops all but the first.
+/// A limited read buffers `2 * limit + SPARE_KEYS` keys, then sorts them and keeps `limit`.
 const SPARE_KEYS: usize = 128;
 
 impl KvStore {
@@ -97,7 +97,7 @@ impl KvStore {
         Ok(RangeReply { kvs, more, count })
     }
 
-    /// How many keys [`range`](Self::range) returns, counted without allocating. 0 if it fails.
+    /// How many keys [`range`](Self::range) returns, counted without collecting them. 0 if it fails.
     #[must_use]
     pub fn range_len(&self, asked: &Range) -> usize {
         let (Ok(at), Some(bounds)) = (self.readable(asked), asked.range.bounds()) else {

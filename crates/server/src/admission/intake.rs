@@ -1,4 +1,4 @@
-//! The memory of calls, from their first byte until their answer has been sent.
+//! Counts the memory of each call against a budget, until its answer has been sent.
 //!
 //! A connection may hold as much as all leave free (Choudhury and Hahne's dynamic threshold). So
 //! one gets half of the budget, many get equal parts, and a smaller caller always finds room.

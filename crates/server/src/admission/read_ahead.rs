@@ -12,10 +12,10 @@ use quorate_replica::admission::Class;
 use super::footprint::Footprint;
 use super::{Admission, Budget, COUNTED_BYTES, Intake};
 
-/// An ordinary piece of the history is smaller.
+/// Reads of this size use the bulk budget. A watch's usual batch of old events is smaller.
 const BULK_BYTES: usize = 2 << 20;
 
-/// A budget, and what one connection holds of it.
+/// A budget, and the counter of the bytes that one connection has taken from it.
 type Share = (Budget, Arc<AtomicUsize>);
 
 /// One stream's access to the budgets. Bulk reads have their own, since a few of them can fill it.

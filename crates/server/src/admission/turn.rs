@@ -181,6 +181,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    async fn only_the_first_piece_needs_no_turn() {
+        let (admission, user) = crate::admission::tests::start();
+        let mut turn = Turn::new(Arc::new(admission), user, Arc::default());
+        assert_eq!([turn.may_scan(), turn.may_scan()], [true, false]);
+    }
+
+    #[tokio::test]
     async fn a_range_never_waits_for_memory_but_is_refused_behind_unread_answers() {
         for used_mib in [680, 850] {
             let (admission, user) = crate::admission::tests::start();

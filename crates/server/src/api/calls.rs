@@ -151,8 +151,6 @@ impl Calls {
 
     /// The replica's status.
     pub(crate) async fn status(&self) -> Option<Status> {
-        let (sender, receiver) = oneshot::channel();
-        self.inbox.push_status(sender);
-        receiver.await.ok()
+        self.inbox.status().await
     }
 }

@@ -359,9 +359,7 @@ impl Shared {
         if !(is_witness && has_more && self.peers.memory.is_tight()) {
             return false;
         }
-        let (sender, status) = tokio::sync::oneshot::channel();
-        self.inbox.push_status(sender);
-        status.await.is_ok_and(|it| it.will_free_log)
+        self.inbox.status().await.is_some_and(|it| it.will_free_log)
     }
 
     async fn read(self: Arc<Self>, accepted: Accepted) {

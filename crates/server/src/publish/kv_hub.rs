@@ -280,7 +280,7 @@ mod tests {
         }
     }
 
-    /// A hub whose key space has many pieces of history.
+    /// A hub whose history is so long that catching up takes twenty scans.
     fn start() -> (Space, Arc<KvHub>) {
         let mut space = Space::default();
         for n in 0..20 * KvWatchLimits::default().piece_changes_max {

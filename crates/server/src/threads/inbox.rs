@@ -192,8 +192,14 @@ impl Inbox {
         Ok(())
     }
 
-    /// Asks for the replica's status.
-    pub(crate) fn push_status(&self, answer: oneshot::Sender<Status>) {
+    /// The replica's status. `None` if the step thread drops the question.
+    pub(crate) async fn status(&self) -> Option<Status> {
+        let (sender, receiver) = oneshot::channel();
+        self.push_status(sender);
+        receiver.await.ok()
+    }
+
+    fn push_status(&self, answer: oneshot::Sender<Status>) {
         let mut queues = self.lock();
         queues.status.push(answer);
         self.wake(queues);

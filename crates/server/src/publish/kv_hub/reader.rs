@@ -83,7 +83,7 @@ impl KvReader {
                 .iter()
                 .any(|it| matches!(it, KvNotice::Canceled { .. }))
             {
-                // The other watches may need less.
+                // Scan again at once: without the cancelled watch, the events may fit.
                 self.refused_bytes = None;
             }
             let lacks_room = (self.refused_bytes).is_some_and(|it| self.budget.check(it).is_err());
@@ -157,7 +157,7 @@ fn scan_large(hub: &KvHub, mut catch_up: KvCatchUp, budget: &ReadAhead, may_give
         (budget.check(bytes)).map_err(|_| Scan::NoRoom { bytes })?;
         admission.reserve(bytes).map_err(|_| Scan::TooLarge)
     };
-    // For all watches, or else for the oldest alone.
+    // If the events of all watches do not fit, try only the watch that is furthest behind.
     match reserve(admission.room()).or_else(|_| reserve(0)) {
         Ok(_reserved) => settle(hub, catch_up.scan(store), budget),
         Err(Scan::TooLarge) if may_give_up => {
