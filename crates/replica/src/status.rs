@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use quorate_consensus::{Laggard, Pace, PeerProgress, Role};
-use quorate_types::{LogIndex, ReplicaId, Revision, Term};
+use quorate_consensus::{Body, Laggard, Pace, PeerProgress, Role};
+use quorate_types::{LogIndex, Payload as _, ReplicaId, Revision, Term};
 
 use crate::planning::PlannerFault;
 use crate::replica::Replica;
 
-/// The number of committed but unapplied entries from which apply counts as far behind.
-const LONG_BACKLOG: u64 = 20_000;
+/// From this size of committed but unapplied entries, apply counts as far behind.
+const LONG_BACKLOG_BYTES: usize = 16 << 20;
+/// What an entry counts beside its command.
+const ENTRY_BYTES: usize = 800;
 
 /// One replica at one moment.
 #[derive(Clone, Debug)]
@@ -54,6 +56,25 @@ pub struct Status {
     pub state_differs: bool,
 }
 
+impl Replica {
+    fn has_long_backlog(&self) -> bool {
+        // Only a large entry makes committed ones wait.
+        let Some((first, _)) = self.applied.under_way else {
+            return false;
+        };
+        let mut bytes = 0;
+        self.consensus
+            .entries(first.index, self.commit())
+            .iter()
+            .any(|entry| {
+                if let Body::Command(envelope) = &entry.body {
+                    bytes += ENTRY_BYTES + envelope.size_bytes();
+                }
+                bytes >= LONG_BACKLOG_BYTES
+            })
+    }
+}
+
 impl Status {
     pub(crate) fn of(replica: &Replica) -> Self {
         let serving = replica.lead.as_ref().and_then(|lead| lead.serving.as_ref());
@@ -69,8 +90,7 @@ impl Status {
             sessions: serving.map(|serving| serving.leases.len()),
             expiry_lag: serving.map(|serving| serving.leases.overdue(replica.last_step)),
             disk_stalled: replica.disk_stalled(),
-            will_free_log: replica.applied.saving.is_some()
-                || replica.commit().0 > replica.applied.index.0 + LONG_BACKLOG,
+            will_free_log: replica.applied.saving.is_some() || replica.has_long_backlog(),
             calls: replica.pending.len(),
             pace: replica.consensus.pace().clone(),
             progress: replica.consensus.progress(),

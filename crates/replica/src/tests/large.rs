@@ -70,6 +70,29 @@ fn sessions_are_kept_alive_and_the_leader_leads_on_while_a_large_entry_is_applie
 }
 
 #[test]
+fn a_few_big_entries_behind_a_slow_one_are_a_long_backlog() {
+    use quorate_coord::kv::{KvOp, Put};
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    cluster.slow_down(follower);
+    cluster.create(leader, "many/", 101);
+    for mib in 1..=16 {
+        let op = KvOp::Put(Put {
+            key: "k".into(),
+            value: vec![0; 1 << 20].into(),
+            ..Put::default()
+        });
+        cluster.call(leader, proposal(mib, Command::Kv { caller: None, op }));
+        cluster.run(ms(100));
+        assert_eq!(
+            cluster.replicas[&follower].status().will_free_log,
+            mib == 16
+        );
+    }
+}
+
+#[test]
 fn followers_apply_a_large_entry_ahead_and_show_it_once_the_leader_has_applied_it() {
     let mut cluster = Cluster::of(3);
     cluster.run(ms(1_000));
