@@ -96,7 +96,9 @@ impl KvStore {
         }
     }
 
-    fn holds(&self, compare: &Compare) -> bool {
+    /// Whether a comparison holds for every key of its range.
+    #[must_use]
+    pub fn holds(&self, compare: &Compare) -> bool {
         let Some(bounds) = compare.range.bounds() else {
             return holds_for_none(compare);
         };

@@ -40,7 +40,8 @@ fn releases(command: &Command, state: &State) -> bool {
         Command::Kv {
             op: KvOp::Txn(txn), ..
         } => {
-            matches!((&txn.compare[..], &txn.success[..], &txn.failure[..]), ([_], [op], []) if deletes_leased(op))
+            matches!((&txn.compare[..], &txn.success[..], &txn.failure[..]), ([compare], [op], [])
+                if deletes_leased(op) && compare.range.range_end.is_empty() && state.kv().holds(compare))
         }
         Command::Kv { op, .. } => deletes_leased(op),
         _ => false,
