@@ -164,6 +164,9 @@ impl WriteCost {
     #[must_use]
     pub fn of(command: &Command, state: &State) -> Self {
         let mut size = command.size_bytes() as u64;
+        if let Command::Kv { op, .. } = command {
+            size = size.max(state.kv().put_bytes(op, 0) as u64);
+        }
         let growth = Growth::of(command, size, state);
         let mut bytes = REQUEST_BYTES
             + match command {

@@ -16,9 +16,9 @@ use crate::output::Output;
 use crate::replica::Replica;
 
 /// How much log one unit of effort counts as.
-const EFFORT_BYTES: usize = 8;
-/// Counting further would take as long as applying.
-const EFFORT_COUNTED_MAX: usize = 16_000;
+const EFFORT_BYTES: usize = 4;
+/// An entry of this effort takes about a second.
+const EFFORT_COUNTED_MAX: usize = 10_000_000;
 
 /// An entry and the state to apply it to.
 #[derive(Clone, Debug)]

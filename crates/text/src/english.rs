@@ -374,6 +374,9 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::TxnAnswerKeys => {
             "the number of keys in a write's answer (set a limit on its reads, or send them apart)"
         }
+        Quantity::TxnVisits => {
+            "the least number of keys that a transaction visits (narrow its ranges, or send it in parts)"
+        }
         Quantity::HostLabelsSize => {
             "the memory in bytes of a host's labels (use fewer or shorter ones)"
         }

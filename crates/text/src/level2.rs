@@ -322,6 +322,7 @@ fn quantity(quantity: Quantity) -> &'static str {
         | Quantity::SetSpecsSize
         | Quantity::HostLabelsSize
         | Quantity::TxnAnswerKeys
+        | Quantity::TxnVisits
         | Quantity::Stages
         | Quantity::TitleSize
         | Quantity::StageNameSize

@@ -543,4 +543,5 @@ pub enum Quantity {
     SetSpecsSize,
     HostLabelsSize,
     TxnAnswerKeys,
+    TxnVisits,
 }

@@ -8,7 +8,7 @@ use quorate_types::SessionId;
 
 use crate::command::{Command, Envelope, Subcommand};
 use crate::kv::effort::{key_effort, sum_up_to};
-use crate::kv::{KeyRange, KvCaller, KvOp, SortTarget};
+use crate::kv::{KvCaller, KvOp};
 use crate::state::State;
 
 /// Asking this many roles for a right takes as long as visiting a key.
@@ -111,7 +111,7 @@ impl State {
     /// An operation's effort plus that of its permission check, which visits its leases' keys.
     fn checked_kv_effort(&self, caller: Option<&KvCaller>, op: &KvOp, enough: usize) -> usize {
         let (roles, intervals) = self.auth().roles_and_intervals(caller);
-        let mut sum = self.kv_effort(op, enough);
+        let mut sum = self.kv.effort(op, enough);
         if intervals > 1 {
             let mut leases = BTreeSet::new();
             add_leases(op, &mut leases);
@@ -121,27 +121,6 @@ impl State {
             }
         }
         sum.saturating_mul(1 + roles / ROLES_PER_KEY)
-    }
-
-    fn kv_effort(&self, op: &KvOp, enough: usize) -> usize {
-        let keys = |range: &KeyRange| key_effort(&range.key) + self.kv.range_effort(range, enough);
-        match op {
-            KvOp::Put(put) => key_effort(&put.key),
-            // It also visits the keys that were deleted since.
-            KvOp::Range(read) if read.revision > 0 && !read.range.range_end.is_empty() => enough,
-            // Sorting compares each value several times, and one may take a megabyte.
-            KvOp::Range(read) if read.sort_target == SortTarget::Value && keys(&read.range) > 2 => {
-                enough
-            }
-            KvOp::Range(read) => keys(&read.range),
-            KvOp::DeleteRange(deletion) => keys(&deletion.range),
-            KvOp::Txn(txn) => {
-                let compared = txn.compare.iter().map(|compare| keys(&compare.range));
-                let ops = txn.success.iter().chain(&txn.failure);
-                let efforts = compared.chain(ops.map(|op| self.kv_effort(op, enough)));
-                sum_up_to(std::iter::once(1).chain(efforts), enough)
-            }
-        }
     }
 }
 

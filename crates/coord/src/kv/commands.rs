@@ -23,6 +23,9 @@ const TXN_OPS_MAX: usize = 100_000;
 /// How many keys a write's reads may return beyond one copy of the key space. They may overlap, and
 /// every server builds the answer, again at each restart.
 const EXTRA_ANSWER_KEYS_MAX: usize = 500_000;
+/// The size to which puts with `ignore_value` may take the key space. They use no memory, so
+/// without a quota nothing else keeps it within the largest snapshot.
+const KEPT_VALUES_BYTES_MAX: u64 = 7 << 30;
 /// Most changes freed by one `Advance` after a compaction: some milliseconds of work.
 pub(crate) const SWEPT_MAX: usize = 2_000;
 
@@ -81,6 +84,22 @@ impl State {
         }
     }
 
+    /// Bounds the time, memory and disk space that a small command can take.
+    fn check_amplification(&self, op: &KvOp) -> Result<(), Rejection> {
+        self.kv.check_effort(op)?;
+        let keys_max = self.kv.key_count() as usize + EXTRA_ANSWER_KEYS_MAX;
+        if let Some(keys) = self.kv.answer_keys_over(op, keys_max) {
+            validate::at_most(Quantity::TxnAnswerKeys, keys, keys_max)?;
+        }
+        let found = self.kv.size_bytes();
+        if has_put(op, |it| it.ignore_value)
+            && found + self.kv.put_bytes(op, 0) as u64 > KEPT_VALUES_BYTES_MAX
+        {
+            return Err(KvError::NoSpace { found }.into());
+        }
+        Ok(())
+    }
+
     pub(crate) fn execute_kv(
         &mut self,
         request: &RequestKey,
@@ -103,7 +122,7 @@ impl State {
             ));
         }
         self.check_open()?;
-        if puts(op) {
+        if has_put(op, |_| true) {
             self.check_space()?;
         }
         self.auth.check_op(caller, op, &self.kv.lease_lookup())?;
@@ -112,10 +131,7 @@ impl State {
             self.check_lease_owners(caller, op)?;
         }
         if self.has_planners() {
-            let keys_max = self.kv.key_count() as usize + EXTRA_ANSWER_KEYS_MAX;
-            if let Some(keys) = self.kv.answer_keys_over(op, keys_max) {
-                validate::at_most(Quantity::TxnAnswerKeys, keys, keys_max)?;
-            }
+            self.check_amplification(op)?;
         }
         let sessions = self.sessions.all();
         let lives = |lease: u64| {
@@ -219,11 +235,15 @@ impl State {
     }
 }
 
-/// Whether an operation puts a key, in any branch of a transaction.
-fn puts(op: &KvOp) -> bool {
+/// Whether an operation has a put that matches, in any branch of a transaction.
+fn has_put(op: &KvOp, matches: fn(&kv::Put) -> bool) -> bool {
     match op {
-        KvOp::Put(_) => true,
+        KvOp::Put(put) => matches(put),
         KvOp::Range(_) | KvOp::DeleteRange(_) => false,
-        KvOp::Txn(txn) => txn.success.iter().chain(&txn.failure).any(puts),
+        KvOp::Txn(txn) => txn
+            .success
+            .iter()
+            .chain(&txn.failure)
+            .any(|it| has_put(it, matches)),
     }
 }

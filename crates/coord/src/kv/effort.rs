@@ -1,9 +1,19 @@
 //! Estimates the time of work on keys. The unit is a visit of one short key.
+//!
+//! From feature level 3, apply refuses transactions by this estimate, so changing it takes a new level.
 
-use super::{KeyRange, KvOp, KvStore, SortTarget};
+use quorate_text::Quantity;
 
-/// Long keys are slow to compare, so this many key bytes count as one more visit.
+use super::{CompareTarget, KeyRange, KeyValue, KvOp, KvStore, Range, SortTarget};
+use crate::command::validate;
+use crate::reply::Rejection;
+
+/// Comparing this many bytes of a key or value counts as one more visit.
 const BYTES_PER_UNIT: usize = 512;
+/// How often each value counts in a sort by value.
+const SORT_COMPARISONS: usize = 4;
+/// How many keys a transaction may visit beyond twice the key space. Nothing can cancel it.
+const EXTRA_VISITS_MAX: usize = 10_000_000;
 
 pub(crate) fn key_effort(key: &[u8]) -> usize {
     1 + key.len() / BYTES_PER_UNIT
@@ -21,61 +31,117 @@ pub(crate) fn sum_up_to(efforts: impl Iterator<Item = usize>, enough: usize) -> 
     sum
 }
 
+fn value_effort(kv: &KeyValue) -> usize {
+    kv.value_len() / BYTES_PER_UNIT
+}
+
 impl KvStore {
-    /// The effort of visiting a range's current keys, up to `enough`.
-    pub(crate) fn range_effort(&self, range: &KeyRange, enough: usize) -> usize {
-        let live = (range.bounds().into_iter()).flat_map(|it| self.index.live.range::<_, [u8]>(it));
-        sum_up_to(live.map(|(key, _)| key_effort(key)), enough)
-    }
-
-    /// The effort of an operation's comparisons and reads in all its branches, up to `enough`.
-    /// Their ranges may overlap, so this can be many times the key space.
+    /// The effort of an operation in all its branches, counted up to `enough`. Ranges may overlap,
+    /// so this can be many times the key space.
     #[must_use]
-    pub fn scan_effort(&self, op: &KvOp, enough: usize) -> usize {
-        let mut left = enough;
-        self.spend_on_scans(op, &mut left);
-        enough - left
+    pub fn effort(&self, op: &KvOp, enough: usize) -> usize {
+        let mut countdown = Countdown {
+            store: self,
+            left: enough,
+        };
+        countdown.op(op);
+        enough - countdown.left
     }
 
-    fn spend_on_scans(&self, op: &KvOp, left: &mut usize) {
+    /// Checks the limit on a transaction's effort. Check the caller's rights first, since a refusal
+    /// reveals roughly how many keys its ranges have.
+    ///
+    /// # Errors
+    /// The transaction visits too many keys.
+    pub fn check_effort(&self, op: &KvOp) -> Result<(), Rejection> {
+        let max = 2 * self.index.live.len() + EXTRA_VISITS_MAX;
         match op {
-            KvOp::Range(read) => {
-                let Some(bounds) = read.range.bounds() else {
-                    return;
-                };
-                let by_value = usize::from(read.sort_target == SortTarget::Value);
-                let live = self.index.live.range::<_, [u8]>(bounds).map(|(key, it)| {
-                    key_effort(key) + by_value * it.version().value_len() / BYTES_PER_UNIT
-                });
-                let histories = self.index.histories.iter().filter(|_| read.revision > 0);
-                let gone = histories.flat_map(|it| it.gone().range::<_, [u8]>(bounds));
-                *left -= sum_up_to(live.chain(gone.map(|(key, _)| key_effort(key))), *left);
-            }
-            KvOp::Txn(txn) => {
-                for compare in &txn.compare {
-                    *left -= self.range_effort(&compare.range, *left);
-                }
-                for op in txn.success.iter().chain(&txn.failure) {
-                    self.spend_on_scans(op, left);
-                }
-            }
-            KvOp::Put(_) | KvOp::DeleteRange(_) => {}
+            KvOp::Txn(_) => validate::at_most(Quantity::TxnVisits, self.effort(op, max + 1), max),
+            _ => Ok(()),
         }
+    }
+}
+
+/// Subtracts efforts from a budget, and visits no more keys once that is spent.
+struct Countdown<'a> {
+    store: &'a KvStore,
+    left: usize,
+}
+
+impl Countdown<'_> {
+    fn spend(&mut self, efforts: impl IntoIterator<Item = usize>) {
+        if self.left > 0 {
+            self.left -= sum_up_to(efforts.into_iter(), self.left);
+        }
+    }
+
+    fn op(&mut self, op: &KvOp) {
+        match op {
+            KvOp::Put(put) => self.spend([key_effort(&put.key)]),
+            KvOp::Range(read) => self.read(read),
+            KvOp::DeleteRange(deletion) => self.live_keys(&deletion.range),
+            KvOp::Txn(txn) => {
+                self.spend([1]);
+                for compare in &txn.compare {
+                    self.live_keys(&compare.range);
+                    if matches!(compare.target, CompareTarget::Value(_)) {
+                        self.values(&compare.range, None, 1);
+                    }
+                }
+                txn.success
+                    .iter()
+                    .chain(&txn.failure)
+                    .for_each(|it| self.op(it));
+            }
+        }
+    }
+
+    fn read(&mut self, read: &Range) {
+        self.live_keys(&read.range);
+        let past = u64::try_from(read.revision).ok().filter(|it| *it > 0);
+        if let Some(bounds) = read.range.bounds().filter(|_| past.is_some()) {
+            let histories = self.store.index.histories.iter();
+            let deleted = histories.flat_map(|it| it.gone().range::<_, [u8]>(bounds));
+            self.spend(deleted.map(|(key, _)| key_effort(key)));
+        }
+        if read.sort_target == SortTarget::Value {
+            self.values(&read.range, past, SORT_COMPARISONS);
+        }
+    }
+
+    fn live_keys(&mut self, range: &KeyRange) {
+        self.spend([key_effort(&range.key)]);
+        let live = &self.store.index.live;
+        let found = range
+            .bounds()
+            .into_iter()
+            .flat_map(|it| live.range::<_, [u8]>(it));
+        self.spend(found.map(|(key, _)| key_effort(key)));
+    }
+
+    /// Short values cost nothing, so only the keys that were counted before bound this scan.
+    fn values(&mut self, range: &KeyRange, past: Option<u64>, comparisons: usize) {
+        let store = self.store;
+        let found = range
+            .bounds()
+            .into_iter()
+            .flat_map(|it| store.scan(it, past));
+        self.spend(found.map(|it| comparisons * value_effort(it)));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{delete, filled, keys, put, read, run};
-    use super::super::{Compare, CompareResult, CompareTarget, Range, Txn};
+    use super::super::tests::{delete, filled, keys, put, range, read, run};
+    use super::super::{Compare, CompareResult, Txn};
     use super::*;
 
     #[test]
     fn a_long_key_counts_as_many_until_it_is_swept() {
         let long = "k".repeat(100 * BYTES_PER_UNIT);
         let mut store = filled(&[("a", ""), (&long, "")]);
-        assert_eq!(store.range_effort(&keys("a", "z"), 500), 102);
-        assert_eq!(store.range_effort(&keys("a", "z"), 50), 50);
+        assert_eq!(store.effort(&range("a", "z"), 500), 103);
+        assert_eq!(store.effort(&range("a", "z"), 50), 50);
         run(&mut store, &delete(&long));
         run(&mut store, &put("a", ""));
         store.compact(store.revision().cast_signed()).unwrap();
@@ -102,6 +168,44 @@ mod tests {
             success: at(0),
             failure: at(2),
         });
-        assert_eq!([100, 7].map(|it| store.scan_effort(&txn, it)), [25, 7]);
+        assert_eq!([100, 7].map(|it| store.effort(&txn, it)), [38, 7]);
+    }
+
+    #[test]
+    fn a_sort_counts_the_values_of_its_revision() {
+        let store = filled(&[("a", &"v".repeat(10 * BYTES_PER_UNIT)), ("a", "")]);
+        let effort = |revision, sort_target| {
+            store.effort(
+                &KvOp::Range(Range {
+                    revision,
+                    sort_target,
+                    ..read("a", "z")
+                }),
+                500,
+            )
+        };
+        assert_eq!(effort(2, SortTarget::Value), 42);
+        assert_eq!(effort(2, SortTarget::Key), 2);
+        assert_eq!(effort(0, SortTarget::Value), 2);
+    }
+
+    #[test]
+    fn compared_values_count_towards_the_limit() {
+        let store = filled(&[("a", &"v".repeat(1_998 * BYTES_PER_UNIT))]);
+        let passes = |count, target| {
+            let compare = Compare {
+                result: CompareResult::Equal,
+                target,
+                range: keys("a", ""),
+            };
+            let txn = Txn {
+                compare: vec![compare; count],
+                ..Txn::default()
+            };
+            store.check_effort(&KvOp::Txn(txn)).is_ok()
+        };
+        assert!(passes(5_000, CompareTarget::Value("".into())));
+        assert!(!passes(5_001, CompareTarget::Value("".into())));
+        assert!(passes(5_001, CompareTarget::Version(1)));
     }
 }

@@ -179,7 +179,7 @@ impl KvStore {
     }
 
     /// The versions within the bounds at a revision, or the current ones, by key.
-    fn scan<'a>(
+    pub(super) fn scan<'a>(
         &'a self,
         bounds: Bounds<'a>,
         at: Option<u64>,

@@ -28,8 +28,16 @@ impl Value {
     }
 
     /// Whether both are whole values, and equal.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the address changes only the speed"
+    )]
     pub(super) fn has_bytes_of(&self, other: &Self) -> bool {
-        matches!((&self.0, &other.0), (Form::Whole(own), Form::Whole(theirs)) if own == theirs)
+        let (Form::Whole(own), Form::Whole(theirs)) = (&self.0, &other.0) else {
+            return false;
+        };
+        // `Arc<[u8]>` compares all bytes even with itself.
+        std::ptr::eq(own.as_bytes(), theirs.as_bytes()) || own == theirs
     }
 }
 

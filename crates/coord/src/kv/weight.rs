@@ -81,8 +81,24 @@ impl KvStore {
         })
     }
 
+    /// The most bytes that an operation's puts add, with `key_overhead` for each. A value that a
+    /// put keeps counts too: snapshots and watchers get it again.
+    #[must_use]
+    pub fn put_bytes(&self, op: &KvOp, key_overhead: usize) -> usize {
+        let of_branch =
+            |ops: &[KvOp]| -> usize { ops.iter().map(|it| self.put_bytes(it, key_overhead)).sum() };
+        match op {
+            KvOp::Put(put) => {
+                let kept = put.ignore_value.then(|| self.get(&put.key)).flatten();
+                key_overhead + put.key.len() + kept.map_or(put.value.len(), KeyValue::value_len)
+            }
+            KvOp::Txn(txn) => of_branch(&txn.success).max(of_branch(&txn.failure)),
+            KvOp::Range(_) | KvOp::DeleteRange(_) => 0,
+        }
+    }
+
     /// The number of keys in a range, counted up to `enough`.
-    pub(crate) fn count_up_to(&self, range: &KeyRange, enough: usize) -> usize {
+    fn count_up_to(&self, range: &KeyRange, enough: usize) -> usize {
         let bounds = range.bounds();
         bounds.map_or(0, |bounds| {
             let keys = self.index.live.range::<_, [u8]>(bounds);
@@ -108,9 +124,8 @@ impl KvStore {
         match op {
             KvOp::Range(read) => of(&read.range, read.revision),
             KvOp::Txn(txn) => {
-                let compared = txn.compare.iter().map(|it| of(&it.range, 0).map(|_| 0));
                 let ops = txn.success.iter().chain(&txn.failure);
-                (compared.chain(ops.map(|op| self.read_bytes(op, keys_max)))).sum()
+                ops.map(|op| self.read_bytes(op, keys_max)).sum()
             }
             KvOp::Put(_) | KvOp::DeleteRange(_) => Some(0),
         }
@@ -119,13 +134,14 @@ impl KvStore {
     /// The most memory that an operation's answer and its deletions take. The reads of a
     /// transaction may overlap, so this can be many times the key space.
     ///
-    /// `None` if a range has more than `keys_max` keys, or is at a past revision. It stops adding
-    /// once the sum exceeds `enough`.
+    /// `None` if its ranges have more than `keys_max` keys together, or one is at a past revision.
+    /// It stops adding once the sum exceeds `enough`.
     #[must_use]
     pub fn memory_for(&self, op: &KvOp, keys_max: usize, enough: usize) -> Option<usize> {
         let mut estimate = Estimate {
             store: self,
             keys_max,
+            visited: 0,
             enough,
             puts: BTreeMap::new(),
         };
@@ -136,6 +152,7 @@ impl KvStore {
 struct Estimate<'a> {
     store: &'a KvStore,
     keys_max: usize,
+    visited: usize,
     enough: usize,
     /// The longest value put for each key so far, which a later read may return.
     puts: BTreeMap<&'a [u8], usize>,
@@ -179,17 +196,20 @@ impl<'a> Estimate<'a> {
     }
 
     /// Returns whether it has seen all live keys of the range.
-    fn visit(&self, range: &KeyRange, visitor: impl FnMut(&KeyValue)) -> bool {
+    fn visit(&mut self, range: &KeyRange, visitor: impl FnMut(&KeyValue)) -> bool {
         let (live, mut visitor) = (&self.store.index.live, visitor);
         let mut found = range
             .bounds()
             .into_iter()
             .flat_map(|it| live.range::<_, [u8]>(it));
-        (found.by_ref().take(self.keys_max)).for_each(|(_, it)| visitor(it.version()));
+        for (_, it) in found.by_ref().take(self.keys_max - self.visited) {
+            self.visited += 1;
+            visitor(it.version());
+        }
         found.next().is_none()
     }
 
-    fn of_read(&self, read: &Range) -> Option<usize> {
+    fn of_read(&mut self, read: &Range) -> Option<usize> {
         let (mut sum, mut largest) = (0, 0);
         let mut add = |bytes: usize| (sum, largest) = (sum + bytes, bytes.max(largest));
         let bounds = read.range.bounds().into_iter();
@@ -223,15 +243,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_at_a_past_revision_is_much_work_even_without_live_keys() {
-        let effort = |revision| {
-            let op = KvOp::Range(Range {
-                revision,
-                ..read("a", "z")
-            });
-            crate::State::new().command_effort(&crate::Command::Kv { caller: None, op }, 500)
+    fn put_bytes_are_those_of_the_larger_branch_with_kept_values() {
+        let keep = Put {
+            key: "a".into(),
+            ignore_value: true,
+            ..Put::default()
         };
-        assert_eq!((effort(0), effort(1)), (1, 500));
+        let op = KvOp::Txn(Txn {
+            compare: Vec::new(),
+            success: vec![put("b", "1"), put("c", "1")],
+            failure: vec![KvOp::Put(keep)],
+        });
+        let store = filled(&[("a", "1234567")]);
+        assert_eq!([0, 10].map(|it| store.put_bytes(&op, it)), [8, 24]);
     }
 
     #[test]
@@ -301,5 +325,6 @@ mod tests {
         assert_eq!(memory(KvOp::Put(replace), 9), Some(262));
         assert_eq!(memory(delete_range("a", "z"), 2), Some(2 * 768 + 522));
         assert_eq!(memory(delete_range("a", "z"), 1), None);
+        assert_eq!(memory(txn([delete("a"), delete("b")]), 1), None);
     }
 }

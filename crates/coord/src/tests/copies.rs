@@ -7,7 +7,7 @@ use quorate_types::{
 };
 
 use super::world::{World, done, group, node, node_spec, plain};
-use crate::kv::{KvOp, Put, Range, Txn};
+use crate::kv::{Compare, CompareResult, CompareTarget, KeyRange, KvOp, Put, Range, Txn};
 use crate::{Command, Rejection, RequestKey};
 
 fn requiring(value: &str) -> GroupSpec {
@@ -70,6 +70,60 @@ fn a_write_with_too_many_overlapping_reads_is_refused_whole_from_level_3_on() {
         assert_eq!(w.apply(txn(ops.concat())).is_ok(), is_applied);
         assert_eq!(w.state.kv().get(b"new").is_some(), is_applied);
     }
+}
+
+/// A state at a feature level, in which the key `k` has a value of 1 MiB.
+fn with_large_value(level: u32) -> World {
+    let mut w = World::new();
+    w.raise(level);
+    let op = KvOp::Put(Put {
+        key: "k".into(),
+        value: vec![0; 1 << 20].into(),
+        ..Put::default()
+    });
+    w.apply(Command::Kv { caller: None, op }).unwrap();
+    w
+}
+
+#[test]
+fn a_write_that_visits_too_much_is_refused_whole_from_level_3_on() {
+    let compare = Compare {
+        result: CompareResult::Greater,
+        target: CompareTarget::Value("".into()),
+        range: KeyRange {
+            key: "k".into(),
+            range_end: "l".into(),
+        },
+    };
+    for (level, comparisons, is_applied) in [(2, 5_000, true), (3, 4_800, true), (3, 5_000, false)]
+    {
+        let mut w = with_large_value(level);
+        let op = KvOp::Txn(Txn {
+            compare: vec![compare.clone(); comparisons],
+            success: vec![KvOp::Put(Put {
+                key: "new".into(),
+                ..Put::default()
+            })],
+            failure: Vec::new(),
+        });
+        assert_eq!(
+            w.apply(Command::Kv { caller: None, op }).is_ok(),
+            is_applied
+        );
+        assert_eq!(w.state.kv().get(b"new").is_some(), is_applied);
+    }
+}
+
+#[test]
+fn kept_values_cannot_outgrow_a_snapshot() {
+    let mut state = with_large_value(3).state;
+    let keep = KvOp::Put(Put {
+        key: "k".into(),
+        ignore_value: true,
+        ..Put::default()
+    });
+    let puts = (0..8_192).filter(|_| state.execute_kv(&RequestKey::Unkeyed, None, &keep).is_ok());
+    assert_eq!(puts.count(), 7_166);
 }
 
 fn create(count: u32, group_spec: GroupSpec) -> Command {

@@ -23,6 +23,8 @@ use crate::publish::Version;
 pub(super) const MANY_KEYS: usize = 500;
 /// A range of at most this many keys is read without admission.
 const FEW_KEYS: usize = 16;
+/// A read of less effort may run on the network thread. That fits any flat transaction of short keys.
+const SMALL_EFFORT: usize = 1_000;
 /// Bytes of keys and values in one part of a stream.
 const PART_BYTES: usize = 64 * 1024;
 
@@ -183,7 +185,7 @@ impl Kv for Etcd {
         let op = KvOp::Put(convert::put(&request));
         checked(kv::check(&op, TXN_OPS_MAX))?;
         check_size(&request)?;
-        let cost = super::quota::of_put(&request, self.api.publisher.version().state.kv());
+        let cost = super::quota::of_op(&op, self.api.publisher.version().state.kv());
         self.check_quota(&caller, Some(&op), cost).await?;
         let reserved = self.reserve(&caller, &op).await?;
         let (revision, reply) = self.execute(&caller, op).await?;
@@ -233,13 +235,12 @@ impl Kv for Etcd {
         let op = KvOp::Txn(convert::txn(&request)?);
         super::reservation::check_pairs(&op)?;
         checked(kv::check(&op, TXN_OPS_MAX))?;
-        self.check_visits(&caller, &op).await?;
         if let Some(Serializable(serializable)) = reads_only(&request) {
             return self.read_txn(&caller, serializable, op).await;
         }
         check_size(&request)?;
         let reserved = self.reserve(&caller, &op).await?;
-        let cost = super::quota::of_txn(&request, self.api.publisher.version().state.kv());
+        let cost = super::quota::of_op(&op, self.api.publisher.version().state.kv());
         self.check_quota(&caller, Some(&op), cost).await?;
         if super::restore::enters_queue(&op) {
             self.await_old_holders().await;
@@ -473,7 +474,8 @@ fn is_small(store: &KvStore, op: &KvOp) -> bool {
         KvOp::Range(read) if read.limit == 1 => MANY_KEYS,
         _ => FEW_KEYS,
     };
-    (store.read_bytes(op, keys_max)).is_some_and(|bytes| bytes < LARGE_BYTES)
+    store.effort(op, SMALL_EFFORT) < SMALL_EFFORT
+        && (store.read_bytes(op, keys_max)).is_some_and(|bytes| bytes < LARGE_BYTES)
 }
 
 #[cfg(test)]

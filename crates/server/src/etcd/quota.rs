@@ -3,7 +3,6 @@
 
 use quorate_coord::kv::{KvError, KvOp, KvStore};
 use quorate_coord::{AlarmAction, AlarmKind, Command};
-use quorate_wire::etcd::etcdserverpb as pb;
 use tokio::sync::Mutex;
 use tonic::Status;
 
@@ -15,24 +14,9 @@ const KEY_OVERHEAD: usize = 256;
 /// Bytes that a lease takes.
 pub(super) const OF_LEASE: usize = 64;
 
-/// Most bytes that a put adds.
-pub(super) fn of_put(request: &pb::PutRequest, kv: &KvStore) -> usize {
-    let kept = request.ignore_value.then(|| kv.get(&request.key)).flatten();
-    KEY_OVERHEAD + request.key.len() + kept.map_or(request.value.len(), |it| it.value_len())
-}
-
-/// Most bytes that a transaction adds: those of its larger branch.
-pub(super) fn of_txn(request: &pb::TxnRequest, kv: &KvStore) -> usize {
-    use pb::request_op::Request;
-    let of = |ops: &[pb::RequestOp]| -> usize {
-        let costs = ops.iter().map(|op| match &op.request {
-            Some(Request::RequestPut(put)) => of_put(put, kv),
-            Some(Request::RequestTxn(txn)) => of_txn(txn, kv),
-            _ => 0,
-        });
-        costs.sum()
-    };
-    of(&request.success).max(of(&request.failure))
+/// Most bytes that an operation adds.
+pub(super) fn of_op(op: &KvOp, kv: &KvStore) -> usize {
+    kv.put_bytes(op, KEY_OVERHEAD)
 }
 
 #[derive(Debug)]
@@ -97,28 +81,5 @@ impl Etcd {
         if !self.api.propose_own(command).await {
             tracing::warn!("could not raise the alarm NOSPACE; the next refused write tries again");
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_dearer_branch_of_a_transaction_counts() {
-        use pb::request_op::Request;
-        let put = |bytes: usize| pb::RequestOp {
-            request: Some(Request::RequestPut(pb::PutRequest {
-                key: "k".into(),
-                value: vec![0; bytes].into(),
-                ..Default::default()
-            })),
-        };
-        let txn = pb::TxnRequest {
-            compare: Vec::new(),
-            success: vec![put(10), put(20)],
-            failure: vec![put(1_000)],
-        };
-        assert_eq!(of_txn(&txn, &KvStore::default()), KEY_OVERHEAD + 1 + 1_000);
     }
 }

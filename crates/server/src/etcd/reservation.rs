@@ -1,8 +1,6 @@
 //! Sets memory aside for a read or a write, or refuses it. Later it would be too late: every
 //! server applies a write and builds its answer, again at each restart.
 
-use std::sync::Arc;
-
 use quorate_coord::kv::{DeleteRange, KeyValue, KvOp, KvOpReply, KvStore, Range};
 use tonic::Status;
 
@@ -12,8 +10,6 @@ use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
 
 /// Each range may visit each put, at the port and again on every server.
 const PAIRS_MAX: usize = 10_000_000;
-/// How many keys a transaction may visit beyond twice the key space. Nothing can cancel it.
-const EXTRA_VISITS_MAX: usize = 10_000_000;
 /// How much memory deletions may take between two compactions, once none is left.
 const UNCOMPACTED_BYTES_MAX: u64 = 8 << 20;
 
@@ -46,22 +42,6 @@ pub(super) fn check_pairs(op: &KvOp) -> Result<(), Status> {
     }
 }
 
-/// Counts the comparisons and reads of ranges.
-fn count_scans(op: &KvOp) -> usize {
-    match op {
-        KvOp::Range(read) => usize::from(!read.range.range_end.is_empty()),
-        KvOp::Txn(txn) => {
-            let compared = txn
-                .compare
-                .iter()
-                .filter(|it| !it.range.range_end.is_empty());
-            let ops = txn.success.iter().chain(&txn.failure);
-            compared.count() + ops.map(count_scans).sum::<usize>()
-        }
-        KvOp::Put(_) | KvOp::DeleteRange(_) => 0,
-    }
-}
-
 fn only_deletes(op: &KvOp) -> bool {
     match op {
         KvOp::DeleteRange(delete) => !delete.prev_kv,
@@ -88,6 +68,9 @@ pub(super) fn reserve_read(
     op: &KvOp,
     copies: usize,
 ) -> Result<Option<Counted>, Status> {
+    store
+        .check_effort(op)
+        .map_err(|it| errors::of_rejection(&it))?;
     let room = admission.room().max(BULK_ANSWER_BYTES);
     let bytes = copies * (store.memory_for(op, usize::MAX, room)).expect("it may visit all keys");
     check_room(bytes, room)?;
@@ -101,31 +84,6 @@ pub(super) fn key_list_bytes(store: &KvStore, range: &Range) -> usize {
 }
 
 impl Etcd {
-    /// Refuses a transaction whose overlapping ranges would hold up other requests for long.
-    pub(super) async fn check_visits(&self, caller: &Caller, op: &KvOp) -> Result<(), Status> {
-        let publisher = &self.api.publisher;
-        let is_quick = || publisher.version().state.kv().scan_effort(op, MANY_KEYS) < MANY_KEYS;
-        if count_scans(op) <= 2 || is_quick() {
-            return Ok(());
-        }
-        let (publisher, sender, op) = (Arc::clone(publisher), caller.clone(), op.clone());
-        let check = move || {
-            let version = publisher.version();
-            let store = version.state.kv();
-            let visits_max = 2 * store.key_count() as usize + EXTRA_VISITS_MAX;
-            if store.scan_effort(&op, visits_max + 1) <= visits_max {
-                return Ok(((), 0));
-            }
-            // The refusal below reveals roughly how many keys the ranges have.
-            check_rights(&version.state, &sender, &op)?;
-            Err(Status::resource_exhausted(format!(
-                "quorate: the transaction's comparisons and reads visit more than \
-                 {EXTRA_VISITS_MAX} keys; narrow their ranges, or send it in parts"
-            )))
-        };
-        self.aside(caller, check).await.map(drop)
-    }
-
     /// Keep the result until the answer is built.
     pub(super) async fn reserve(
         &self,
@@ -141,9 +99,14 @@ impl Etcd {
         let bytes = match quick {
             Some(bytes) => bytes,
             None => {
-                let (api, op) = (self.api.clone(), op.clone());
+                let (api, sender, op) = (self.api.clone(), caller.clone(), op.clone());
                 let measured = self.aside(caller, move || {
                     let version = api.publisher.version();
+                    // The estimate visits as many keys as apply would.
+                    if let Err(rejection) = version.state.kv().check_effort(&op) {
+                        check_rights(&version.state, &sender, &op)?;
+                        return Err(errors::of_rejection(&rejection));
+                    }
                     let bytes = version.state.kv().memory_for(&op, usize::MAX, room);
                     Ok((bytes.expect("it may visit all keys"), 0))
                 });
