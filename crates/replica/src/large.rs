@@ -9,7 +9,8 @@
 //! The result is used once that very entry is committed, and shown to nobody before.
 
 use quorate_consensus::{Backlog, Body, Entry, LogPosition, Message, Output as Order};
-use quorate_coord::{Envelope, Event, Outcome, State};
+use quorate_coord::kv::KvError;
+use quorate_coord::{Envelope, Event, Outcome, Rejection, State};
 use quorate_types::{LogIndex, Time};
 
 use crate::output::Output;
@@ -57,11 +58,15 @@ impl LargeEntry {
         let Body::Command(envelope) = &entry.body else {
             panic!("entry {} carries no command", entry.index)
         };
-        let effort = state
-            .effort(envelope, EFFORT_COUNTED_MAX)
-            .min(EFFORT_COUNTED_MAX);
-        let mut events = Vec::new();
+        let (before, mut events) = (state.clone(), Vec::new());
         let outcome = state.apply(entry.index, entry.term, envelope, &mut events);
+        let effort = match outcome {
+            // Counting is work too, which a caller without rights must not cause.
+            Err(Rejection::Denied { .. } | Rejection::Kv(KvError::Auth(_))) => 0,
+            _ => before
+                .effort(envelope, EFFORT_COUNTED_MAX)
+                .min(EFFORT_COUNTED_MAX),
+        };
         LargeApplied {
             at: entry.position(),
             state,

@@ -12,6 +12,8 @@ use crate::reply::Rejection;
 const BYTES_PER_UNIT: usize = 512;
 /// How often each value counts in a sort by value.
 const SORT_COMPARISONS: usize = 4;
+/// Searching a key's history for an earlier version.
+pub(super) const HISTORY_EFFORT: usize = 32;
 /// How many keys a transaction may visit beyond twice the key space. Nothing can cancel it.
 const EXTRA_VISITS_MAX: usize = 10_000_000;
 
@@ -43,6 +45,7 @@ impl KvStore {
         let mut countdown = Countdown {
             store: self,
             left: enough,
+            put_bytes: 0,
         };
         countdown.op(op);
         enough - countdown.left
@@ -66,6 +69,8 @@ impl KvStore {
 struct Countdown<'a> {
     store: &'a KvStore,
     left: usize,
+    /// The values put so far, which a later read may sort.
+    put_bytes: usize,
 }
 
 impl Countdown<'_> {
@@ -77,7 +82,10 @@ impl Countdown<'_> {
 
     fn op(&mut self, op: &KvOp) {
         match op {
-            KvOp::Put(put) => self.spend([key_effort(&put.key)]),
+            KvOp::Put(put) => {
+                self.put_bytes += put.value.len();
+                self.spend([key_effort(&put.key)]);
+            }
             KvOp::Range(read) => self.read(read),
             KvOp::DeleteRange(deletion) => self.live_keys(&deletion.range),
             KvOp::Txn(txn) => {
@@ -97,16 +105,37 @@ impl Countdown<'_> {
     }
 
     fn read(&mut self, read: &Range) {
-        self.live_keys(&read.range);
         let past = u64::try_from(read.revision).ok().filter(|it| *it > 0);
-        if let Some(bounds) = read.range.bounds().filter(|_| past.is_some()) {
-            let histories = self.store.index.histories.iter();
-            let deleted = histories.flat_map(|it| it.gone().range::<_, [u8]>(bounds));
-            self.spend(deleted.map(|(key, _)| key_effort(key)));
+        let is_by_value = read.sort_target == SortTarget::Value;
+        match past {
+            // Counting the values searches the history again.
+            Some(at) if is_by_value => self.past_keys(&read.range, at, SORT_COMPARISONS),
+            Some(at) => self.past_keys(&read.range, at, 1),
+            None => self.live_keys(&read.range),
         }
-        if read.sort_target == SortTarget::Value {
+        if is_by_value {
+            self.spend([SORT_COMPARISONS * self.put_bytes / BYTES_PER_UNIT]);
             self.values(&read.range, past, SORT_COMPARISONS);
         }
+    }
+
+    fn past_keys(&mut self, range: &KeyRange, revision: u64, searches: usize) {
+        self.spend([key_effort(&range.key)]);
+        let (Some(bounds), index) = (range.bounds(), &self.store.index) else {
+            return;
+        };
+        let maps = index
+            .histories
+            .iter()
+            .map(|it| it.gone())
+            .chain([&index.live]);
+        self.spend(
+            maps.flat_map(|it| it.range::<_, [u8]>(bounds))
+                .map(|(key, newest)| {
+                    let has_changed = newest.change.mod_revision() > revision;
+                    key_effort(key) + usize::from(has_changed) * searches * HISTORY_EFFORT
+                }),
+        );
     }
 
     fn live_keys(&mut self, range: &KeyRange) {
@@ -132,7 +161,7 @@ impl Countdown<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{delete, filled, keys, put, range, read, run};
+    use super::super::tests::{delete, filled, keys, put, range, read, run, txn};
     use super::super::{Compare, CompareResult, Txn};
     use super::*;
 
@@ -168,7 +197,10 @@ mod tests {
             success: at(0),
             failure: at(2),
         });
-        assert_eq!([100, 7].map(|it| store.effort(&txn, it)), [38, 7]);
+        assert_eq!(
+            [500, 7].map(|it| store.effort(&txn, it)),
+            [38 + 2 * HISTORY_EFFORT, 7]
+        );
     }
 
     #[test]
@@ -184,9 +216,19 @@ mod tests {
                 500,
             )
         };
-        assert_eq!(effort(2, SortTarget::Value), 42);
-        assert_eq!(effort(2, SortTarget::Key), 2);
+        assert_eq!(effort(2, SortTarget::Value), 42 + 4 * HISTORY_EFFORT);
+        assert_eq!(effort(2, SortTarget::Key), 2 + HISTORY_EFFORT);
         assert_eq!(effort(0, SortTarget::Value), 2);
+    }
+
+    #[test]
+    fn a_sort_counts_the_values_that_its_transaction_has_put() {
+        let sort = KvOp::Range(Range {
+            sort_target: SortTarget::Value,
+            ..read("a", "z")
+        });
+        let op = txn([put("a", &"v".repeat(10 * BYTES_PER_UNIT)), sort]);
+        assert_eq!(filled(&[]).effort(&op, 500), 43);
     }
 
     #[test]

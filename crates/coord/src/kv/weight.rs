@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::effort::HISTORY_EFFORT;
 use super::{KeyRange, KeyValue, KvOp, KvOpReply, KvStore, Range};
 
 /// What a key of an answer takes beside its bytes, while the answer is built.
@@ -173,7 +174,7 @@ impl<'a> Estimate<'a> {
             }
             KvOp::DeleteRange(delete) => {
                 let mut sum = 0;
-                let is_whole = self.visit(&delete.range, |kv| {
+                let is_whole = self.visit(&delete.range, usize::MAX, |kv| {
                     sum += DELETED_KEY_BYTES + usize::from(delete.prev_kv) * memory_of(kv, false);
                 });
                 is_whole.then_some(sum)
@@ -195,14 +196,14 @@ impl<'a> Estimate<'a> {
         Some(sum)
     }
 
-    /// Returns whether it has seen all live keys of the range.
-    fn visit(&mut self, range: &KeyRange, visitor: impl FnMut(&KeyValue)) -> bool {
+    /// Visits up to `most` live keys of a range, and returns whether that was all.
+    fn visit(&mut self, range: &KeyRange, most: usize, visitor: impl FnMut(&KeyValue)) -> bool {
         let (live, mut visitor) = (&self.store.index.live, visitor);
         let mut found = range
             .bounds()
             .into_iter()
             .flat_map(|it| live.range::<_, [u8]>(it));
-        for (_, it) in found.by_ref().take(self.keys_max - self.visited) {
+        for (_, it) in found.by_ref().take(most.min(self.keys_max - self.visited)) {
             self.visited += 1;
             visitor(it.version());
         }
@@ -217,17 +218,24 @@ impl<'a> Estimate<'a> {
             let value_bytes = if read.keys_only { 0 } else { *longest };
             add(ANSWER_KEY_BYTES + 2 * (key.len() + value_bytes));
         }
-        let mut add = |kv: &KeyValue| add(memory_of(kv, read.keys_only));
+        let add = |kv: &KeyValue| add(memory_of(kv, read.keys_only));
         match u64::try_from(read.revision) {
             Ok(1..) if self.keys_max < usize::MAX && !read.range.range_end.is_empty() => {
                 return None;
             }
             Ok(past @ 1..) => {
+                self.visited =
+                    Some(self.visited + HISTORY_EFFORT).filter(|it| *it <= self.keys_max)?;
                 let found = read.range.bounds().map(|it| self.store.scan_at(it, past));
                 found.into_iter().flatten().for_each(add);
             }
-            // A lock reads one key of its queue, and must not wait because that is long.
-            _ => (self.visit(&read.range, &mut add) || read.limit == 1).then_some(())?,
+            // A lock reads one key of its queue in each branch, and must not wait because that is
+            // long. So a sample is enough.
+            _ if read.limit == 1 => {
+                let is_whole = self.visit(&read.range, self.keys_max / 4, add);
+                (is_whole || self.visited < self.keys_max).then_some(())?;
+            }
+            _ => self.visit(&read.range, usize::MAX, add).then_some(())?,
         }
         Some(match usize::try_from(read.limit) {
             Ok(limit @ 1..) => sum.min(limit.saturating_mul(largest)),
@@ -304,6 +312,29 @@ mod tests {
                 ..Txn::default()
             });
             assert_eq!(store.answer_keys_over(&not_taken, 0), None);
+        }
+    }
+
+    #[test]
+    fn samples_and_past_versions_use_up_the_keys_that_an_estimate_may_visit() {
+        let store = filled(&[("a", "1"), ("b", "2"), ("c", "3")]);
+        let first = KvOp::Range(Range {
+            limit: 1,
+            ..read("a", "z")
+        });
+        let past = KvOp::Range(Range {
+            revision: 2,
+            ..read("a", "")
+        });
+        for (op, keys_max) in [(first, 8), (past, 2 * HISTORY_EFFORT)] {
+            let memory = |count| {
+                let txn = Txn {
+                    success: vec![op.clone(); count],
+                    ..Txn::default()
+                };
+                store.memory_for(&KvOp::Txn(txn), keys_max, usize::MAX)
+            };
+            assert_eq!([memory(2), memory(5)], [Some(2 * 260), None]);
         }
     }
 
