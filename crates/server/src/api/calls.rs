@@ -34,16 +34,24 @@ fn releases(command: &Command, state: &State) -> bool {
         matches!(op, KvOp::DeleteRange(it) if it.range.range_end.is_empty()
             && state.kv().get(it.range.key.as_bytes()).is_some_and(|it| it.lease != 0))
     };
+    // An election's `Resign`.
+    let resigns = |op: &KvOp| {
+        let KvOp::Txn(txn) = op else { return false };
+        let ([compare], [op], []) = (&txn.compare[..], &txn.success[..], &txn.failure[..]) else {
+            return false;
+        };
+        deletes_leased(op) && compare.range.range_end.is_empty() && state.kv().holds(compare)
+    };
+    let (auth, lease_keys) = (state.auth(), state.kv().lease_lookup());
     match command {
-        Command::RevokeLease { id, .. } => state.session(SessionId(*id)).is_some(),
-        // An election's `Resign`.
-        Command::Kv {
-            op: KvOp::Txn(txn), ..
-        } => {
-            matches!((&txn.compare[..], &txn.success[..], &txn.failure[..]), ([compare], [op], [])
-                if deletes_leased(op) && compare.range.range_end.is_empty() && state.kv().holds(compare))
+        Command::RevokeLease { caller, id } => {
+            state.session(SessionId(*id)).is_some()
+                && auth.check_lease(caller.as_ref(), *id, &lease_keys).is_ok()
         }
-        Command::Kv { op, .. } => deletes_leased(op),
+        Command::Kv { caller, op } => {
+            (deletes_leased(op) || resigns(op))
+                && auth.check_op(caller.as_ref(), op, &lease_keys).is_ok()
+        }
         _ => false,
     }
 }
