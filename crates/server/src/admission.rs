@@ -68,7 +68,7 @@ const UNSENT_BYTES_MAX: usize = 16 << 20;
 /// How many callers an overload names.
 const HEAVIEST: usize = 3;
 
-static PROCESSORS: LazyLock<usize> =
+pub(crate) static PROCESSORS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(1, |it| it.get()));
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

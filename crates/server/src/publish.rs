@@ -16,7 +16,7 @@ use quorate_types::{
     ClusterTime, DirectiveSeq, GroupKey, LogIndex, Revision, SessionKey, WallTime,
 };
 use quorate_wire::api::{NodeDown, SessionDown};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, OnceCell, watch};
 
 use crate::api::deltas::{self, Delta, Source};
 
@@ -83,7 +83,7 @@ pub(crate) struct Batch {
     /// The deleted groups, from before this batch.
     deleted: HashMap<GroupKey, Source>,
     sessions: OnceLock<BySession>,
-    deltas: OnceLock<Vec<Delta>>,
+    deltas: OnceCell<Vec<Delta>>,
 }
 
 type BySession = foldhash::HashMap<SessionKey, Told>;
@@ -281,7 +281,7 @@ impl Batch {
             applied,
             changes_rights,
             sessions: OnceLock::new(),
-            deltas: OnceLock::new(),
+            deltas: OnceCell::new(),
         })
     }
 
@@ -289,22 +289,18 @@ impl Batch {
         self.events > LARGE_EVENTS
     }
 
-    /// Computes a value that all streams share. If that takes long, other tasks of this thread move
-    /// to another one.
-    fn once<'a, T>(&self, cell: &'a OnceLock<T>, make: impl FnOnce() -> T) -> &'a T {
-        match cell.get() {
-            Some(made) => made,
-            None if self.is_large() => tokio::task::block_in_place(|| cell.get_or_init(make)),
-            None => cell.get_or_init(make),
+    /// Runs work on all events. If that takes long, other tasks of this thread move to another one.
+    fn visit<T>(&self, work: impl FnOnce() -> T) -> T {
+        match self.is_large() {
+            true => tokio::task::block_in_place(work),
+            false => work(),
         }
     }
 
-    /// The changes for watchers.
-    pub(crate) fn deltas(&self) -> &[Delta] {
-        let deltas: &Vec<Delta> = self.once(&self.deltas, || {
-            deltas::of(&self.applied, self.deleted.clone())
-        });
-        deltas
+    /// The changes for watchers. One computes them, and the others wait without taking a thread.
+    pub(crate) async fn deltas(&self) -> &[Delta] {
+        let compute = || async { self.visit(|| deltas::of(&self.applied, self.deleted.clone())) };
+        self.deltas.get_or_init(compute).await
     }
 
     /// The revision of its last change.
@@ -315,7 +311,8 @@ impl Batch {
     }
 
     fn sessions(&self) -> &BySession {
-        self.once(&self.sessions, || by_session(&self.applied))
+        self.sessions
+            .get_or_init(|| self.visit(|| by_session(&self.applied)))
     }
 
     fn told(&self, session: SessionKey) -> Option<&Told> {

@@ -13,9 +13,9 @@ use quorate_types::{LogIndex, ReplicaId, Term};
 use tokio::runtime::Runtime;
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::admission::Admission;
 use crate::admission::cgroup::cgroup_limit;
 use crate::admission::memory::Memory;
+use crate::admission::{Admission, PROCESSORS};
 use crate::api::{ApiState, Calls, TlsPorts, ttl_ms_min_safe};
 use crate::config::{ConfigError, ServerConfig};
 use crate::contact::{self, Contact};
@@ -56,6 +56,8 @@ const COMPARE_EVERY: Duration = Duration::from_secs(60);
 /// The step thread itself applies entries that change at most this many groups, sessions and keys:
 /// some milliseconds of work.
 const APPLY_EFFORT_MAX: usize = 500;
+/// Blocking threads for backups and upkeep, beside those for admitted requests.
+const SPARE_BLOCKING_THREADS: usize = 24;
 const APPEND_BYTES_MAX: usize = 1024 * 1024;
 /// How long a removed member keeps running to send its last messages.
 const LAST_WORDS: Duration = Duration::from_millis(500);
@@ -251,8 +253,7 @@ fn replica_config(
 
 /// Number of threads that serve clients: one less than processors, because the step thread needs one.
 fn net_threads() -> usize {
-    let processors = std::thread::available_parallelism().map_or(1, |n| n.get());
-    (processors - 1).clamp(1, 8)
+    (*PROCESSORS - 1).clamp(1, 8)
 }
 
 fn start(
@@ -298,6 +299,8 @@ fn start(
 
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(net_threads())
+        // Each keeps over a megabyte, so the default of 512 could pass the memory limit.
+        .max_blocking_threads(SPARE_BLOCKING_THREADS + 2 * *PROCESSORS)
         .thread_name("quorate-net")
         .enable_all()
         .build()

@@ -155,6 +155,7 @@ impl ApiState {
                 format!("the audit log has {size} items, so there is no proof for {asked}");
             return Err(ApiError::invalid(message));
         }
+        let _seat = self.admit_list(caller).await?;
         let proof = blocking(&reader, move |it| match request.what {
             ProvenRecord::Item(number) => it.prove_item(number),
             ProvenRecord::Continues(before) => it.prove_continuation(before),

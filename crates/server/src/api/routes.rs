@@ -92,7 +92,7 @@ async fn watch(
             }
             batch = api.publisher.next(&mut place) => match batch {
                 Some(batch) => {
-                    let names = batch.deltas().iter().map(Delta::name);
+                    let names = batch.deltas().await.iter().map(Delta::name);
                     elected.extend(names.filter(|it| it.as_str().starts_with(set.as_str())).cloned());
                 }
                 None => (known, place) = (Revision::ZERO, api.publisher.subscribe().1),

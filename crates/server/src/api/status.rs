@@ -8,17 +8,24 @@ use quorate_coord::{PendingKind, State};
 use quorate_replica::Status;
 use quorate_types::{GroupName, NodeAdmission, Phase, Principal};
 use quorate_wire::api::{self, ApiError, ApiErrorKind};
+use tokio::sync::Semaphore;
 
 use super::ApiState;
 use super::approvals::recent_overrides;
 use super::members::{members_of, shape_of};
 use crate::access::may_view;
+use crate::admission::blocking::run_admitted;
 use crate::config::TimingConfig;
 use crate::upkeep;
 use crate::witness::too_far_behind;
 
 /// Maximum number of names in each list of pending changes.
 const NAMES_MAX: usize = 100;
+/// More groups are scanned on a blocking thread.
+const FEW_GROUPS: usize = 2_000;
+
+/// One scan at a time. They are no range reads, because `status` must work in a flood of those.
+static SCANNING: Semaphore = Semaphore::const_new(1);
 
 /// Changes of groups that have not taken effect.
 #[derive(Default)]
@@ -64,14 +71,24 @@ impl ApiState {
         })
     }
 
+    async fn pending(&self, caller: &Principal) -> Pending {
+        let (publisher, caller) = (Arc::clone(&self.publisher), caller.clone());
+        let scan = move || Pending::of(&publisher.version().state, &caller);
+        if self.publisher.version().state.group_count() <= FEW_GROUPS {
+            return scan();
+        }
+        run_admitted(SCANNING.acquire(), scan)
+            .await
+            .expect("it is never closed")
+    }
+
     pub(crate) async fn status(&self, caller: &Principal) -> Result<api::ServerStatus, ApiError> {
+        let pending = self.pending(caller).await;
         let status = self.replica_status().await?;
         let version = self.publisher.version();
         let state = &version.state;
         let now = crate::clock::now();
         let phases = Phase::ALL.map(|phase| (phase, state.group_count_in(phase) as u64));
-        // With a million groups this takes long, so other tasks of this thread move to another one.
-        let pending = tokio::task::block_in_place(|| Pending::of(state, caller));
         let closed = state
             .nodes()
             .filter(|node| node.admission != NodeAdmission::Open);

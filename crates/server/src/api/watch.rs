@@ -137,8 +137,8 @@ async fn watch(
 async fn send_deltas(mut batch: Arc<Batch>, prefix: &str, sender: &Sender) -> Option<()> {
     let (weak, mut next) = (Arc::downgrade(&batch), 0);
     let is_watched = |delta: &Delta| delta.name().as_str().starts_with(prefix);
-    while let Some(skipped) = batch.deltas()[next..].iter().position(is_watched) {
-        let item = batch.deltas()[next + skipped].to_item();
+    while let Some(skipped) = batch.deltas().await[next..].iter().position(is_watched) {
+        let item = batch.deltas().await[next + skipped].to_item();
         next += skipped + 1;
         drop(batch);
         send(sender, item).await;
