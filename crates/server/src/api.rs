@@ -35,6 +35,7 @@ pub(crate) mod links;
 mod members;
 mod node_stream;
 mod operations;
+mod overdue;
 mod overload;
 mod proofs;
 mod pulled;
@@ -105,6 +106,7 @@ pub(crate) struct ApiState {
     pub(crate) denials: Denials,
     pub(crate) history: Arc<crate::history::History>,
     pub(crate) lags: lag::Lags,
+    pub(crate) overdue: overdue::OverdueDirectives,
     pub(crate) ttl_ms_min_safe: u64,
     /// Bounds of the backbone's timing.
     pub(crate) timing: TimingConfig,

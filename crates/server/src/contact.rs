@@ -84,8 +84,7 @@ impl Contact {
         {
             return Ok(());
         }
-        let message = "this server lags behind the leader: ask another server";
-        Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100))
+        Err(lagging())
     }
 
     pub(crate) fn note_round_trip(&self, round_trip: Duration) {
@@ -130,7 +129,33 @@ impl Contact {
         }
     }
 
-    /// Waits until this server is too far behind for watches.
+    /// When this server counts as stuck, unless it catches up or loses its leader first.
+    fn stuck_at(&self) -> Option<Instant> {
+        let seen = *self.0.borrow();
+        let since = seen
+            .current_at
+            .max(seen.found_at)
+            .filter(|_| seen.lost_at.is_none())?;
+        Some(since + WATCH_LAG_MAX + CHECK_INTERVAL)
+    }
+
+    /// Whether this server has a leader but has long been behind it, as when its disk hangs.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.stuck_at().is_some_and(|at| at <= Instant::now())
+    }
+
+    /// Waits until this server [is stuck](Self::is_stuck).
+    pub(crate) async fn stuck(&self) {
+        while !self.is_stuck() {
+            sleep_until(
+                self.stuck_at()
+                    .unwrap_or_else(|| Instant::now() + WATCH_LAG_MAX),
+            )
+            .await;
+        }
+    }
+
+    /// Waits until this server is too far behind for watches, with or without a leader.
     pub(crate) async fn lagged(&self) {
         while !self.has_caught_up() || self.check_lag(WATCH_LAG_MAX).is_ok() {
             sleep(CHECK_INTERVAL).await;
@@ -149,6 +174,11 @@ impl Contact {
             }
         }
     }
+}
+
+pub(crate) fn lagging() -> ApiError {
+    let message = "this server lags behind the leader: ask another server";
+    ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100)
 }
 
 fn cut_off() -> ApiError {
@@ -170,6 +200,7 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
             let began = Instant::now();
             if let Ok(index) = api.read_index().await {
                 drop(api.publisher.reached(index, Revision::ZERO).await);
+                api.overdue.forget_applied(&api.publisher.version().state);
                 // Only the first time is worth waking all streams.
                 api.contact
                     .0

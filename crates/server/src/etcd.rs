@@ -205,6 +205,8 @@ impl Etcd {
         let index = if serializable {
             (self.api.contact.caught_up().await).map_err(|_| behind())?;
             LogIndex::ZERO
+        } else if self.api.contact.is_stuck() {
+            return Err(behind());
         } else {
             self.read_index().await?
         };

@@ -457,6 +457,7 @@ fn start(
         contact: Contact::default(),
         history: Arc::clone(&history),
         lags: Default::default(),
+        overdue: Default::default(),
         denials: notes::Denials::default(),
         publisher: Arc::clone(&publisher),
         node_hub,

@@ -275,3 +275,70 @@ fn a_server_that_lags_sends_agents_and_holders_of_new_leases_elsewhere() {
     assert!(answer.contains(r#""grpc_code":14"#), "{answer}");
     assert!(answer.contains("waiting for the applied index"), "{answer}");
 }
+
+#[test]
+fn a_standby_or_watch_at_a_server_whose_disk_hangs_does_not_wait_there() {
+    let mut cluster = Cluster::prepare();
+    let [place, image, ran] = ["frozen", "image", "ran"].map(|it| cluster.directory().join(it));
+    let Some(disk) = Freezable::mount(&image, &place) else {
+        eprintln!("SKIPPED: freezing a file system needs root, loop devices and mkfs.ext4");
+        return;
+    };
+    cluster.place(0, &place.join("s1"));
+    (0..3).for_each(|at| cluster.start_server(at));
+    cluster.wait_ready();
+    let (frozen, others) = (cluster.endpoint(0), cluster.endpoints()[1..].join(","));
+    let ask = |arguments: &[&str]| run(quorate().args(["--endpoints", &others]).args(arguments));
+    let contend = |endpoints: &str, name: &str, command: &[&str]| {
+        let mut contend = quorate();
+        contend.args(["--endpoints", endpoints, "contend", "g", "--create"]);
+        let node = Process::spawn(
+            contend
+                .args(["--name", name, "--ttl", "6s", "--"])
+                .args(command),
+        );
+        eventually("it contends", || {
+            ask(&["why", "g"]).out.contains(name).then_some(())
+        });
+        node
+    };
+    let mut holder = contend(&others, "n1", &["sleep", "600"]);
+    let _standby = contend(&frozen, "n2", &["sleep", "600"]);
+    let mut watch = TcpStream::connect(frozen.replace("http://", "")).unwrap();
+    let body = r#"{"create_request":{"key":"YQ=="}}"#;
+    write!(
+        watch,
+        "POST /v3/watch HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    )
+    .unwrap();
+
+    assert!(disk.freeze(), "it froze before");
+    eventually("the server lags", || {
+        ask(&["bench", "--time", "200ms", "--size", "10000", "put@1"]);
+        get(&frozen, "/leader/g").contains("lags").then_some(())
+    });
+    holder.kill();
+    eventually("the holder is gone", || {
+        let why = ask(&["why", "g"]);
+        (why.code == 0 && !why.out.contains("active, n1")).then_some(())
+    });
+    let _next = contend(
+        &others,
+        "n3",
+        &[
+            "sh",
+            "-c",
+            "touch \"$0\"; exec sleep 600",
+            ran.to_str().unwrap(),
+        ],
+    );
+    eventually("the next contender leads", || ran.exists().then_some(()));
+
+    let mut answer = String::new();
+    watch
+        .set_read_timeout(Some(Duration::from_secs(60)))
+        .unwrap();
+    watch.read_to_string(&mut answer).unwrap();
+    assert!(answer.contains("waiting for the applied index"), "{answer}");
+}

@@ -11,15 +11,19 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use quorate_coord::{CONTRACT_VERSIONS, Command, DirectiveCursor, Place, Reply, RequestKey};
 use quorate_replica::{Request, Response};
-use quorate_types::{Action, ContractVersion, Principal, RequestId, Revision, SessionKey};
+use quorate_types::{
+    Action, ContractVersion, DirectiveSeq, Principal, RequestId, Revision, SessionKey,
+};
 use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, NodeDown, NodeUp, SessionDown};
 use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{ApiState, REACH_TIMEOUT, convert, refusal};
+use super::{ApiState, REACH_TIMEOUT, convert, overdue, refusal};
 use crate::access::StandingRight;
 use crate::admission::{ORIGIN, footprint};
+use crate::contact::lagging;
 use crate::publish::Batch;
 
 /// Messages queued for a slow node. Beyond that, its stream falls behind in the ring, which is
@@ -210,6 +214,12 @@ async fn resume(
     caller: &Caller,
     session: SessionKey,
 ) -> Result<Option<SessionKey>, ApiError> {
+    if api
+        .overdue
+        .blocks(&api.publisher.version().state, session.id)
+    {
+        return Err(lagging());
+    }
     // A node that was accepted by a cut-off server would wait there for a third of its TTL.
     api.await_leader(caller).await?;
     if api.role.borrow().leader != Some(api.own) && api.contact.check_lag(DOUBT_TIME).is_err() {
@@ -314,6 +324,8 @@ struct NodeStream<'a> {
     /// When a keep-alive was last confirmed.
     kept_at: Option<std::time::Instant>,
     requests: usize,
+    /// A directive that the leader has, and by when this server must have applied it.
+    expected: Option<(DirectiveSeq, Instant)>,
 }
 
 impl<'a> NodeStream<'a> {
@@ -339,6 +351,7 @@ impl<'a> NodeStream<'a> {
             keep_alives: 0,
             kept_at: None,
             requests: 0,
+            expected: None,
         }
     }
 
@@ -357,8 +370,15 @@ impl<'a> NodeStream<'a> {
             is_first = false;
             loop {
                 let is_telling = !self.ready.is_empty() || self.batch.is_some();
+                let expected = self.expected;
+                let due = async move {
+                    let (seq, deadline) = expected?;
+                    sleep_until(deadline).await;
+                    Some(seq)
+                };
                 tokio::select! {
                     biased;
+                    Some(seq) = due => self.end_if_lacking(seq).await?,
                     answer = self.answered.recv() => {
                         self.on_answer(answer.expect("self holds a sender")).await?;
                     }
@@ -385,6 +405,37 @@ impl<'a> NodeStream<'a> {
             self.batch = None;
             self.api.metrics.watch_resyncs.increment(1);
         }
+    }
+
+    fn lacks(&self, seq: DirectiveSeq) -> bool {
+        overdue::lacks(
+            &self.api.publisher.version().state,
+            self.cursor.session().id,
+            seq,
+        )
+    }
+
+    /// Sets a deadline for the leader's last directive to this session, if it is missing here.
+    fn expect_directive(&mut self, seq: DirectiveSeq, ttl_ms: u64) {
+        if self.expected.is_none() && self.lacks(seq) {
+            let patience = Duration::from_millis(ttl_ms / 6).max(self.api.contact.lease_patience());
+            self.expected = Some((seq, Instant::now() + patience));
+        }
+    }
+
+    async fn end_if_lacking(&mut self, seq: DirectiveSeq) -> Result<(), End> {
+        self.expected = None;
+        if !self.lacks(seq) {
+            return Ok(());
+        }
+        let session = self.cursor.session().id;
+        tracing::info!(
+            session = session.0,
+            "this server lags behind a session's directives: sending it elsewhere"
+        );
+        self.api.overdue.insert(session, seq);
+        self.send_last().await;
+        Err(refuse(self.down, lagging()).await)
     }
 
     /// Ends the stream of a caller that has lost its role. An open one first gets its standing: a
@@ -653,11 +704,14 @@ impl<'a> NodeStream<'a> {
                         ttl_ms,
                         directive_seq,
                         ..
-                    } => NodeDown::KeptAlive {
-                        seq,
-                        ttl_ms,
-                        directive_seq,
-                    },
+                    } => {
+                        self.expect_directive(directive_seq, ttl_ms);
+                        NodeDown::KeptAlive {
+                            seq,
+                            ttl_ms,
+                            directive_seq,
+                        }
+                    }
                     Response::SessionGone { .. } => return Err(self.gone().await),
                     // Not answered in time: ignored, since the next one follows.
                     _ => return Ok(()),

@@ -23,6 +23,10 @@ use crate::{access, witness};
 const KV: &str = "/etcdserverpb.KV/";
 const LEASE: &str = "/etcdserverpb.Lease/";
 const LOGIN: &str = "/etcdserverpb.Auth/Authenticate";
+const WATCHES: [&str; 2] = [
+    "/etcdserverpb.Watch/Watch",
+    "/v3electionpb.Election/Observe",
+];
 /// What a client waits for before its keep-alives flow. etcd's Go client logs in for each stream.
 const BEFORE_KEEP_ALIVES: [&str; 2] = [LOGIN, "/etcdserverpb.Lease/LeaseKeepAlive"];
 
@@ -130,7 +134,10 @@ impl Gate {
         if needs_leader && self.etcd.api.contact.check(NO_LEADER_TIME).is_err() {
             return led::refusal().into_http();
         }
-        let is_watch = request.uri().path() == "/etcdserverpb.Watch/Watch";
+        let is_watch = WATCHES.contains(&request.uri().path());
+        let connection = is_watch
+            .then(|| request.extensions().get::<Connection>().cloned())
+            .flatten();
         let response = match crate::http::timeout_of(request.headers()) {
             // Not every client cancels a call at its deadline, and a `Lock` would stay in line.
             Some(limit) => match tokio::time::timeout(limit, serve(request)).await {
@@ -145,6 +152,9 @@ impl Gate {
         let response = answers::finish(response);
         match needs_leader {
             true => led::end_without_leader(response, Arc::clone(&self.etcd.api), is_watch),
+            false if is_watch => {
+                led::end_when_stuck(response, Arc::clone(&self.etcd.api), connection)
+            }
             false => response,
         }
     }

@@ -1,5 +1,6 @@
 //! Clients that require a leader (`WithRequireLeader` of etcd's client): after a while without one,
-//! their calls are refused and their streams end, so that they try another server.
+//! their calls are refused and their streams end, so that they try another server. Any watch ends
+//! at a server that is stuck behind its leader.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use tonic::Status;
 
 use super::errors;
 use crate::api::ApiState;
+use crate::http::Connection;
 use crate::http::headers::HAS_LEADER;
 
 /// Whether the metadata field `hasleader` asks for a leader.
@@ -39,7 +41,31 @@ pub(super) fn end_without_leader(
             _ = api.contact.lost() => {}
             () = api.contact.lagged(), if is_watch => {}
         }
+        refusal()
     };
+    end_when(answer, lost)
+}
+
+/// Ends a watch once this server is stuck. A lock's waiter would otherwise keep its place in line,
+/// and never learn that it is first.
+pub(super) fn end_when_stuck(
+    answer: Response<Body>,
+    api: Arc<ApiState>,
+    connection: Option<Connection>,
+) -> Response<Body> {
+    end_when(answer, async move {
+        api.contact.stuck().await;
+        if let Some(connection) = connection {
+            connection.send_away(false);
+        }
+        errors::behind()
+    })
+}
+
+fn end_when(
+    answer: Response<Body>,
+    lost: impl Future<Output = Status> + Send + 'static,
+) -> Response<Body> {
     answer.map(|body| {
         Body::new(WhileLed {
             body: Some(body),
@@ -48,11 +74,11 @@ pub(super) fn end_without_leader(
     })
 }
 
-/// An answer that ends with an error when the leader is lost.
+/// An answer that ends with an error when the leader is lost, or far ahead.
 struct WhileLed {
     /// `None` after the answer ended early; dropping the body tells its source.
     body: Option<Body>,
-    lost: Pin<Box<dyn Future<Output = ()> + Send>>,
+    lost: Pin<Box<dyn Future<Output = Status> + Send>>,
 }
 
 impl HttpBody for WhileLed {
@@ -69,10 +95,10 @@ impl HttpBody for WhileLed {
         if let Poll::Ready(frame) = Pin::new(body).poll_frame(cx) {
             return Poll::Ready(frame);
         }
-        ready!(self.lost.as_mut().poll(cx));
+        let status = ready!(self.lost.as_mut().poll(cx));
         self.body = None;
         let mut trailers = HeaderMap::new();
-        let told = refusal().add_header(&mut trailers);
+        let told = status.add_header(&mut trailers);
         Poll::Ready(told.is_ok().then(|| Ok(Frame::trailers(trailers))))
     }
 

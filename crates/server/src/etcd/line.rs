@@ -287,6 +287,7 @@ impl Etcd {
         tokio::select! {
             answered = line => answered,
             () = self.leaderless() => Err(Status::unavailable("etcdserver: no leader")),
+            () = self.api.contact.stuck() => Err(errors::behind()),
             () = keep => unreachable!("it is kept alive until the call ends"),
         }
     }
