@@ -13,6 +13,7 @@ use crate::history::History;
 use crate::leader::Leading;
 use crate::log::Log;
 use crate::seen::{Past, Seen};
+use crate::slow_syncs::SlowSyncs;
 use crate::snapshot::{Chunk, Incoming};
 use crate::transfer::Applying;
 use crate::{
@@ -89,6 +90,7 @@ pub(crate) struct Disk {
     pub(crate) repair: Option<Repair>,
     /// The disk finishes no writes: this replica does not stand for election.
     pub(crate) is_stalled: bool,
+    pub(crate) slow_syncs: SlowSyncs,
 }
 
 /// When this replica stands for election, and the state of its candidacy.
@@ -174,6 +176,7 @@ impl<C: Payload> Consensus<C> {
                 write_last: WriteSeq::default(),
                 repair,
                 is_stalled: false,
+                slow_syncs: SlowSyncs::default(),
             },
             applying: Applying::default(),
             log,

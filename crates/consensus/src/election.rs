@@ -47,6 +47,10 @@ impl<C: Payload> Consensus<C> {
         if now < self.candidacy.deadline {
             return;
         }
+        if self.disk.slow_syncs.is_electing(now) {
+            self.candidacy.deadline = now + self.timing.pace.heartbeat_interval;
+            return;
+        }
         // A tick this late means that this replica was paused and may not have read the leader's
         // messages. Wait a little longer, once.
         let late = now.since(self.candidacy.deadline);
@@ -190,6 +194,7 @@ impl<C: Payload> Consensus<C> {
     pub(crate) fn campaign(&mut self, now: Time, out: &mut Vec<Output<C>>) {
         assert!(self.role != Role::Leader, "a leader stands again");
         self.restart_election_timeout(now);
+        self.candidacy.deadline = self.candidacy.deadline + self.disk.slow_syncs.stand(now);
         self.enter_term(self.hard_state.term.next(), Some(self.config.id));
         self.candidacy.adoption.forget();
         self.role = Role::Candidate;
@@ -237,6 +242,7 @@ impl<C: Payload> Consensus<C> {
         if granted {
             // The sender stands next. Standing before it has had its chance would split the votes.
             self.candidacy.deadline = self.candidacy.deadline.max(now + self.timing.pace.gap);
+            self.disk.slow_syncs.note_grant(now);
             if self.role == Role::PreCandidate && self.goes_after(from, last) {
                 self.candidacy.rivals.insert(from);
             }
@@ -287,7 +293,7 @@ impl<C: Payload> Consensus<C> {
         if before == 0 {
             self.campaign(now, out);
         } else if self.candidacy.campaigns_at.is_none() {
-            let at = now + self.timing.pace.gap * before;
+            let at = now + (self.timing.pace.gap + self.disk.slow_syncs.election_time()) * before;
             self.candidacy.campaigns_at = Some(at);
             // Do not start a new round before that.
             self.candidacy.deadline = self.candidacy.deadline.max(at);
@@ -319,6 +325,7 @@ impl<C: Payload> Consensus<C> {
         }
         if granted {
             self.candidacy.rounds_failed = 0;
+            self.disk.slow_syncs.note_grant(now);
             self.restart_election_timeout(now);
         }
         // The response waits until the vote is durable, like every message.
@@ -334,6 +341,9 @@ impl<C: Payload> Consensus<C> {
         granted: bool,
         out: &mut Vec<Output<C>>,
     ) {
+        if granted && self.role == Role::PreCandidate && term == self.hard_state.term {
+            self.disk.slow_syncs.note_late_vote(now);
+        }
         if self.role != Role::Candidate || term != self.hard_state.term {
             return;
         }

@@ -47,6 +47,7 @@ impl<C: Payload + Hash> Consensus<C> {
                     write_last,
                     repair,
                     is_stalled,
+                    slow_syncs: _, // The model's syncs take no time.
                 },
             applying: _, // The model applies nothing.
             log,

@@ -21,6 +21,7 @@ mod placement;
 mod replication;
 mod rewrite;
 mod round;
+mod slow_syncs;
 mod snapshot;
 mod transfer;
 mod witness;

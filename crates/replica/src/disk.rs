@@ -9,6 +9,10 @@ use quorate_types::{ReplicaId, Time};
 
 /// The longest wait between two attempts to hand over leadership.
 const WAIT_MAX: Duration = Duration::from_secs(30);
+/// Shorter syncs fit into any election timeout.
+const SLOW_SYNC: Duration = Duration::from_millis(50);
+/// How long the last sync's time stands for the next one's.
+const SYNC_TIME_KEPT: Duration = Duration::from_secs(10);
 
 /// The writes that the disk has not finished.
 ///
@@ -21,6 +25,8 @@ pub(crate) struct DiskWatch {
     ordered: WriteSeq,
     /// Since when a write has been waiting while none finished.
     owed_since: Option<Time>,
+    /// When the last sync ended, and how long it took.
+    last_sync: Option<(Time, Duration)>,
     /// At a leader: the replica last offered the leadership, and when it may try again.
     pub(crate) tried: Option<ReplicaId>,
     pub(crate) try_at: Time,
@@ -33,6 +39,7 @@ impl DiskWatch {
             stalled_after,
             ordered: WriteSeq::default(),
             owed_since: None,
+            last_sync: None,
             tried: None,
             try_at: Time::ZERO,
             wait: Duration::ZERO,
@@ -46,6 +53,7 @@ impl DiskWatch {
 
     /// Writes up to this one are durable. That is progress, even if others still wait.
     pub(crate) fn persisted(&mut self, through: WriteSeq, now: Time) {
+        self.last_sync = self.owed_since.map(|since| (now, now.since(since)));
         self.owed_since = (through < self.ordered).then_some(now);
         (self.tried, self.try_at, self.wait) = (None, Time::ZERO, Duration::ZERO);
     }
@@ -61,6 +69,17 @@ impl DiskWatch {
     pub(crate) fn stalled_since(&self, now: Time) -> Option<Time> {
         self.owed_since
             .filter(|since| now.since(*since) >= self.stalled_after)
+    }
+
+    /// The time of the last sync or of the one under way, if that is slow; otherwise zero.
+    pub(crate) fn slow_sync_time(&self, now: Time) -> Duration {
+        let last = self
+            .last_sync
+            .filter(|(at, _)| now.since(*at) < SYNC_TIME_KEPT);
+        let longer = last
+            .map(|(_, time)| time)
+            .max(self.owed_since.map(|at| now.since(at)));
+        longer.filter(|it| *it >= SLOW_SYNC).unwrap_or_default()
     }
 
     /// When a leader has to check: the disk becomes stalled, or another attempt is due.

@@ -128,6 +128,7 @@ impl Replica {
         }
         let is_stalled = self.disk.stalled_since(now).is_some();
         self.consensus.note_disk(is_stalled);
+        self.consensus.note_sync_time(self.disk.slow_sync_time(now));
         self.applied.effort_left = self.config.apply_effort_max;
         self.ballots.asked_by = None;
         self.open_ballots();

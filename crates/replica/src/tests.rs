@@ -9,6 +9,7 @@ mod members;
 mod planning;
 mod relay;
 mod silence;
+mod slow_disks;
 mod spreading;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -51,6 +52,7 @@ struct Cluster {
     links_cut: BTreeSet<(ReplicaId, ReplicaId)>,
     /// Replicas whose disks finish no writes, so messages that wait for them are never sent.
     stuck: BTreeSet<ReplicaId>,
+    slow_disks: BTreeMap<ReplicaId, slow_disks::SlowDisk>,
     /// Replicas that take no steps. Their messages still queue.
     paused: BTreeSet<ReplicaId>,
     answers: BTreeMap<CallId, Response>,
@@ -95,6 +97,7 @@ impl Cluster {
             links_cut: BTreeSet::new(),
             paused: BTreeSet::new(),
             stuck: BTreeSet::new(),
+            slow_disks: BTreeMap::new(),
             answers: BTreeMap::new(),
             events: Vec::new(),
             rotten: BTreeSet::new(),
@@ -118,6 +121,11 @@ impl Cluster {
                 match output {
                     Output::Persist(_) | Output::SendAfterPersist { .. }
                         if self.stuck.contains(&id) => {}
+                    Output::Persist(_) | Output::SendAfterPersist { .. }
+                        if self.slow_disks.contains_key(&id) =>
+                    {
+                        self.slow_disks.get_mut(&id).unwrap().waiting.push(output);
+                    }
                     Output::Persist(write) => {
                         inputs.push_back(Input::Persisted { through: write.seq });
                     }

@@ -1,0 +1,69 @@
+//! Gives elections more time while syncs are slow (docs/internals/storage.md#slow-disks).
+//!
+//! Timeouts follow heartbeats, which need no disk. But a vote is synced by its candidate and then by
+//! its voter, so on slow disks each candidacy would time out before its votes arrive.
+
+use std::time::Duration;
+
+use quorate_types::Time;
+
+use crate::{Consensus, Payload};
+
+/// Candidate and voter may each have to finish an earlier sync first.
+const SYNCS_PER_ELECTION: u32 = 4;
+/// One long stall says little about the next sync.
+const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
+const VOTE_TIME_MAX: Duration = Duration::from_secs(10);
+/// With slower syncs, a handover would leave the cluster without a leader for a second.
+const TAKEOVER_SYNC_MAX: Duration = Duration::from_millis(250);
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SlowSyncs {
+    sync_time: Duration,
+    /// When this replica last stood, or granted a vote or pre-vote.
+    voted_at: Option<Time>,
+    stood_at: Option<Time>,
+    /// How long a vote took that came after the last candidacy had timed out.
+    late_vote_time: Duration,
+}
+
+impl SlowSyncs {
+    pub(crate) fn note_grant(&mut self, now: Time) {
+        self.voted_at = Some(now);
+    }
+
+    /// This replica stands. Returns how much longer it waits for votes.
+    pub(crate) fn stand(&mut self, now: Time) -> Duration {
+        (self.voted_at, self.stood_at) = (Some(now), Some(now));
+        2 * std::mem::take(&mut self.late_vote_time)
+    }
+
+    /// This is all that a candidate learns of its voters' disks.
+    pub(crate) fn note_late_vote(&mut self, now: Time) {
+        if let Some(stood_at) = self.stood_at {
+            self.late_vote_time = now.since(stood_at).min(VOTE_TIME_MAX);
+        }
+    }
+
+    /// The time that an election's syncs take, if all disks are like this one.
+    pub(crate) fn election_time(&self) -> Duration {
+        SYNCS_PER_ELECTION * self.sync_time.min(SYNC_TIME_MAX)
+    }
+
+    /// Whether the last election may still wait for a disk.
+    pub(crate) fn is_electing(&self, now: Time) -> bool {
+        self.voted_at
+            .is_some_and(|at| now.since(at) < self.election_time())
+    }
+
+    pub(crate) fn allows_takeover(&self) -> bool {
+        self.sync_time < TAKEOVER_SYNC_MAX
+    }
+}
+
+impl<C: Payload> Consensus<C> {
+    /// Says how long a sync takes, or zero if that is too short to matter.
+    pub fn note_sync_time(&mut self, time: Duration) {
+        self.disk.slow_syncs.sync_time = time;
+    }
+}

@@ -1,0 +1,99 @@
+//! Disks whose syncs outlast the election timeout.
+
+use quorate_consensus::WriteSeq;
+
+use super::*;
+
+#[derive(Default)]
+pub(super) struct SlowDisk {
+    sync_time: Duration,
+    /// Writes, and the messages that wait for them.
+    pub(super) waiting: Vec<Output>,
+    syncing: Option<(WriteSeq, Time)>,
+}
+
+impl Cluster {
+    /// Three replicas with these sync times, the leader's first.
+    fn with_sync_times(times_ms: [u64; 3]) -> Self {
+        let mut cluster = Self::of(3);
+        cluster.run(ms(1_000));
+        let mut ids = Vec::from_iter(cluster.replicas.keys().copied());
+        ids.sort_by_key(|it| *it != cluster.leader());
+        let disks = times_ms.map(|it| SlowDisk {
+            sync_time: ms(it),
+            ..SlowDisk::default()
+        });
+        cluster.slow_disks = ids.into_iter().zip(disks).collect();
+        cluster
+    }
+
+    fn sync(&mut self, id: ReplicaId) {
+        let disk = self.slow_disks.get_mut(&id).unwrap();
+        let Some((through, _)) = disk.syncing.take_if(|(_, end)| *end <= self.now) else {
+            let newest = disk.waiting.iter().rev().find_map(|it| match it {
+                Output::Persist(write) => Some((write.seq, self.now + disk.sync_time)),
+                _ => None,
+            });
+            disk.syncing = disk.syncing.or(newest);
+            return;
+        };
+        for output in std::mem::take(&mut disk.waiting) {
+            match output {
+                Output::Persist(write) if write.seq <= through => {}
+                Output::SendAfterPersist { write, to, message } if write <= through => {
+                    self.network.push_back((id, to, message));
+                }
+                later => disk.waiting.push(later),
+            }
+        }
+        self.step(id, Input::Persisted { through });
+    }
+
+    fn run_with_syncs(&mut self, time_ms: u64) {
+        for _ in 0..time_ms / 5 {
+            self.run(ms(5));
+            (1..=3).for_each(|it| self.sync(ReplicaId(it)));
+        }
+    }
+
+    fn highest_term(&self) -> u64 {
+        self.replicas.values().map(|it| it.term().0).max().unwrap()
+    }
+}
+
+#[test]
+fn a_leader_stays_if_all_disks_are_slow() {
+    for times in [[700, 600, 600], [600, 400, 400], [3_000, 2_000, 2_000]] {
+        let mut cluster = Cluster::with_sync_times(times);
+        let (leader, term) = (cluster.leader(), cluster.highest_term());
+        let commit = cluster.replicas[&leader].commit();
+        for id in 1..=5 {
+            let groups = vec![(GroupName::new("g").unwrap(), GroupSpec::default())];
+            cluster.call(leader, proposal(id, Command::CreateGroups { groups }));
+            cluster.run_with_syncs(2 * times[0]);
+        }
+        assert_eq!(cluster.highest_term(), term, "{times:?}");
+        assert!(cluster.replicas[&leader].commit().0 >= commit.0 + 5);
+    }
+}
+
+#[test]
+fn slow_disks_elect_a_lasting_leader_within_a_few_terms() {
+    for [first, second] in [
+        [200, 200],
+        [600, 600],
+        [1_500, 1_500],
+        [5, 1_500],
+        [1_500, 5],
+        [300, 900],
+    ] {
+        let mut cluster = Cluster::with_sync_times([5, first, second]);
+        let term = cluster.highest_term();
+        cluster.cut.insert(cluster.leader());
+        cluster.run_with_syncs(10 * first.max(second));
+        let elected = cluster.replicas[&cluster.leader()].term().0;
+        cluster.run_with_syncs(10_000);
+        assert_eq!(cluster.highest_term(), elected, "{first}, {second}");
+        assert!(elected <= term + 4, "{first}, {second}: term {elected}");
+    }
+}
