@@ -4,7 +4,7 @@
 
 use quorate_text::Quantity;
 
-use super::{CompareTarget, KeyRange, KeyValue, KvOp, KvStore, Range, SortTarget};
+use super::{CompareTarget, KeyRange, KeyValue, KvChange, KvOp, KvStore, Range, SortTarget};
 use crate::command::validate;
 use crate::reply::Rejection;
 
@@ -12,7 +12,9 @@ use crate::reply::Rejection;
 const BYTES_PER_UNIT: usize = 512;
 /// How often each value counts in a sort by value.
 const SORT_COMPARISONS: usize = 4;
-/// Searching a key's history for an earlier version.
+/// The most that sorting adds for each key.
+const SORT_EFFORT_MAX: usize = 10;
+/// Searching a key's history, for each doubling of its versions.
 pub(super) const HISTORY_EFFORT: usize = 32;
 /// How many keys a transaction may visit beyond twice the key space. Nothing can cancel it.
 const EXTRA_VISITS_MAX: usize = 10_000_000;
@@ -33,6 +35,15 @@ pub(crate) fn sum_up_to(efforts: impl Iterator<Item = usize>, enough: usize) -> 
     sum
 }
 
+/// What sorting adds for each key. It grows with the number of keys that the sort keeps.
+fn sort_effort(read: &Range) -> usize {
+    match read.sort_target {
+        SortTarget::Key => 0,
+        _ => (read.limit.checked_ilog2())
+            .map_or(SORT_EFFORT_MAX, |it| SORT_EFFORT_MAX.min(it as usize)),
+    }
+}
+
 fn value_effort(kv: &KeyValue) -> usize {
     kv.value_len() / BYTES_PER_UNIT
 }
@@ -46,6 +57,7 @@ impl KvStore {
             store: self,
             left: enough,
             put_bytes: 0,
+            has_written: false,
         };
         countdown.op(op);
         enough - countdown.left
@@ -71,6 +83,8 @@ struct Countdown<'a> {
     left: usize,
     /// The values put so far, which a later read may sort.
     put_bytes: usize,
+    /// After a write, any key may have changed since a past revision.
+    has_written: bool,
 }
 
 impl Countdown<'_> {
@@ -81,17 +95,18 @@ impl Countdown<'_> {
     }
 
     fn op(&mut self, op: &KvOp) {
+        self.has_written |= matches!(op, KvOp::Put(_) | KvOp::DeleteRange(_));
         match op {
             KvOp::Put(put) => {
                 self.put_bytes += put.value.len();
                 self.spend([key_effort(&put.key)]);
             }
             KvOp::Range(read) => self.read(read),
-            KvOp::DeleteRange(deletion) => self.live_keys(&deletion.range),
+            KvOp::DeleteRange(deletion) => self.live_keys(&deletion.range, 1),
             KvOp::Txn(txn) => {
                 self.spend([1]);
                 for compare in &txn.compare {
-                    self.live_keys(&compare.range);
+                    self.live_keys(&compare.range, 1);
                     if matches!(compare.target, CompareTarget::Value(_)) {
                         self.values(&compare.range, None, 1);
                     }
@@ -107,11 +122,12 @@ impl Countdown<'_> {
     fn read(&mut self, read: &Range) {
         let past = u64::try_from(read.revision).ok().filter(|it| *it > 0);
         let is_by_value = read.sort_target == SortTarget::Value;
+        let passes = 1 + sort_effort(read);
         match past {
             // Counting the values searches the history again.
-            Some(at) if is_by_value => self.past_keys(&read.range, at, SORT_COMPARISONS),
-            Some(at) => self.past_keys(&read.range, at, 1),
-            None => self.live_keys(&read.range),
+            Some(at) if is_by_value => self.past_keys(&read.range, at, passes, SORT_COMPARISONS),
+            Some(at) => self.past_keys(&read.range, at, passes, 1),
+            None => self.live_keys(&read.range, passes),
         }
         if is_by_value {
             self.spend([SORT_COMPARISONS * self.put_bytes / BYTES_PER_UNIT]);
@@ -119,33 +135,34 @@ impl Countdown<'_> {
         }
     }
 
-    fn past_keys(&mut self, range: &KeyRange, revision: u64, searches: usize) {
+    fn past_keys(&mut self, range: &KeyRange, revision: u64, passes: usize, searches: usize) {
         self.spend([key_effort(&range.key)]);
         let (Some(bounds), index) = (range.bounds(), &self.store.index) else {
             return;
         };
-        let maps = index
-            .histories
-            .iter()
-            .map(|it| it.gone())
-            .chain([&index.live]);
-        self.spend(
-            maps.flat_map(|it| it.range::<_, [u8]>(bounds))
-                .map(|(key, newest)| {
-                    let has_changed = newest.change.mod_revision() > revision;
-                    key_effort(key) + usize::from(has_changed) * searches * HISTORY_EFFORT
-                }),
-        );
+        let least = usize::from(self.has_written);
+        let doublings = |newest: &KvChange| match newest {
+            _ if newest.mod_revision() <= revision => least,
+            KvChange::Put(kv) => kv.version.max(2).ilog2() as usize,
+            KvChange::Delete { .. } => 1,
+        };
+        let deleted = index.histories.iter().map(|it| it.gone());
+        let found = deleted
+            .chain([&index.live])
+            .flat_map(|it| it.range::<_, [u8]>(bounds));
+        self.spend(found.map(|(key, newest)| {
+            passes * key_effort(key) + searches * HISTORY_EFFORT * doublings(&newest.change)
+        }));
     }
 
-    fn live_keys(&mut self, range: &KeyRange) {
+    fn live_keys(&mut self, range: &KeyRange, passes: usize) {
         self.spend([key_effort(&range.key)]);
         let live = &self.store.index.live;
         let found = range
             .bounds()
             .into_iter()
             .flat_map(|it| live.range::<_, [u8]>(it));
-        self.spend(found.map(|(key, _)| key_effort(key)));
+        self.spend(found.map(|(key, _)| passes * key_effort(key)));
     }
 
     /// Short values cost nothing, so only the keys that were counted before bound this scan.
@@ -216,9 +233,9 @@ mod tests {
                 500,
             )
         };
-        assert_eq!(effort(2, SortTarget::Value), 42 + 4 * HISTORY_EFFORT);
+        assert_eq!(effort(2, SortTarget::Value), 52 + 4 * HISTORY_EFFORT);
         assert_eq!(effort(2, SortTarget::Key), 2 + HISTORY_EFFORT);
-        assert_eq!(effort(0, SortTarget::Value), 2);
+        assert_eq!(effort(0, SortTarget::Value), 12);
     }
 
     #[test]
@@ -229,6 +246,23 @@ mod tests {
         });
         let op = txn([put("a", &"v".repeat(10 * BYTES_PER_UNIT)), sort]);
         assert_eq!(filled(&[]).effort(&op, 500), 43);
+    }
+
+    #[test]
+    fn a_past_read_costs_more_with_a_deep_history_or_after_a_write() {
+        let store = filled(&[("a", ""); 8]);
+        let at = |revision| {
+            KvOp::Range(Range {
+                revision,
+                ..read("a", "z")
+            })
+        };
+        assert_eq!(store.effort(&at(9), 500), 2);
+        assert_eq!(store.effort(&at(2), 500), 2 + 3 * HISTORY_EFFORT);
+        assert_eq!(
+            store.effort(&txn([delete("a"), at(9)]), 500),
+            5 + HISTORY_EFFORT
+        );
     }
 
     #[test]

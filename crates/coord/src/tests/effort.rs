@@ -54,7 +54,7 @@ fn effort_follows_the_groups_sessions_and_keys_that_a_command_touches() {
 }
 
 #[test]
-fn effort_of_a_range_is_its_keys() {
+fn effort_of_a_range_is_its_keys_and_more_if_they_are_sorted() {
     let mut w = World::new();
     let kv = |op| Command::Kv { caller: None, op };
     for at in 0..50 {
@@ -86,7 +86,7 @@ fn effort_of_a_range_is_its_keys() {
         sort_target: SortTarget::Value,
         ..Range::default()
     });
-    assert_eq!(effort(&w, kv(sorted)), 11);
+    assert_eq!(effort(&w, kv(sorted)), 111);
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub(super) const MANY_KEYS: usize = 500;
 /// A range of at most this many keys is read without admission.
 const FEW_KEYS: usize = 16;
 /// A read of less effort may run on the network thread. That fits any flat transaction of short keys.
-const SMALL_EFFORT: usize = 1_000;
+pub(super) const SMALL_EFFORT: usize = 1_000;
 /// Bytes of keys and values in one part of a stream.
 const PART_BYTES: usize = 64 * 1024;
 

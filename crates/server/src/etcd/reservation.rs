@@ -4,12 +4,14 @@
 use quorate_coord::kv::{DeleteRange, KeyValue, KvOp, KvOpReply, KvStore, Range};
 use tonic::Status;
 
-use super::kv::{MANY_KEYS, check_rights};
+use super::kv::{MANY_KEYS, SMALL_EFFORT, check_rights};
 use super::{Caller, Etcd, errors};
 use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
 
 /// Each range may visit each put, at the port and again on every server.
 const PAIRS_MAX: usize = 10_000_000;
+/// A lock's transaction has fewer entries, and must not wait because its queue is long.
+const FEW_ENTRIES: usize = 8;
 /// How much memory deletions may take between two compactions, once none is left.
 const UNCOMPACTED_BYTES_MAX: u64 = 8 << 20;
 
@@ -48,6 +50,13 @@ fn only_deletes(op: &KvOp) -> bool {
         KvOp::Txn(txn) => txn.success.iter().chain(&txn.failure).all(only_deletes),
         KvOp::Range(_) | KvOp::Put(_) => false,
     }
+}
+
+/// A write's memory. `None` if the network thread must not measure it, or check its effort.
+fn quick_estimate(store: &KvStore, op: &KvOp, room: usize) -> Option<usize> {
+    let is_modest =
+        op.txn_entries() <= FEW_ENTRIES || store.effort(op, SMALL_EFFORT) < SMALL_EFFORT;
+    is_modest.then(|| store.memory_for(op, MANY_KEYS, room))?
 }
 
 fn check_room(bytes: usize, room: usize) -> Result<(), Status> {
@@ -95,14 +104,14 @@ impl Etcd {
         }
         let admission = &self.api.calls.admission;
         let room = admission.write_room().max(BULK_ANSWER_BYTES);
-        let quick = (self.api.publisher.version().state.kv()).memory_for(op, MANY_KEYS, room);
+        let quick = quick_estimate(self.api.publisher.version().state.kv(), op, room);
         let bytes = match quick {
             Some(bytes) => bytes,
             None => {
                 let (api, sender, op) = (self.api.clone(), caller.clone(), op.clone());
                 let measured = self.aside(caller, move || {
                     let version = api.publisher.version();
-                    // The estimate visits as many keys as apply would.
+                    // Apply checks it too, but only from level 3, and while other writes wait.
                     if let Err(rejection) = version.state.kv().check_effort(&op) {
                         check_rights(&version.state, &sender, &op)?;
                         return Err(errors::of_rejection(&rejection));
