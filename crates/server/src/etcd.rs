@@ -35,7 +35,7 @@ mod kv;
 mod lease;
 mod lease_ids;
 mod led;
-mod line;
+pub(crate) mod line;
 mod lock;
 mod maintenance;
 mod observe;

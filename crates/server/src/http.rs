@@ -113,6 +113,10 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         if Gate::is_for_leases(request.uri().path()) {
             request.extensions_mut().insert(self.connection.clone());
         }
+        // Behind a load balancer, only a new connection leads to another server.
+        if routes.gate.as_ref().is_some_and(Gate::is_stuck) {
+            self.connection.send_away(false);
+        }
         let kind = Kind::of(request.uri().path());
         let is_stream = kind::streams_requests(request.uri().path());
         // Boxed here, or each layer around it would copy its large future.

@@ -24,6 +24,7 @@ use super::{ApiState, REACH_TIMEOUT, convert, overdue, refusal};
 use crate::access::StandingRight;
 use crate::admission::{ORIGIN, footprint};
 use crate::contact::lagging;
+use crate::etcd::line::waits_in_vain;
 use crate::publish::Batch;
 
 /// Messages queued for a slow node. Beyond that, its stream falls behind in the ring, which is
@@ -579,6 +580,9 @@ impl<'a> NodeStream<'a> {
                 healthy,
                 clock_ms: _,
             } => {
+                if waits_in_vain(self.api, session.id) {
+                    return Err(refuse(self.down, lagging()).await);
+                }
                 // An unhealthy process is not kept alive, as otherwise happened in tikv/pd#11106.
                 if healthy {
                     self.keep_alive(seq);

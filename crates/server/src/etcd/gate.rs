@@ -61,6 +61,10 @@ impl Gate {
         BEFORE_KEEP_ALIVES.contains(&path)
     }
 
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.etcd.api.contact.is_stuck()
+    }
+
     /// Waits until this server has a leader, keeps up with it, and is no witness.
     pub(crate) async fn await_fitness(&self, at_most: Duration) {
         let api = &self.etcd.api;
@@ -135,9 +139,6 @@ impl Gate {
             return led::refusal().into_http();
         }
         let is_watch = WATCHES.contains(&request.uri().path());
-        let connection = is_watch
-            .then(|| request.extensions().get::<Connection>().cloned())
-            .flatten();
         let response = match crate::http::timeout_of(request.headers()) {
             // Not every client cancels a call at its deadline, and a `Lock` would stay in line.
             Some(limit) => match tokio::time::timeout(limit, serve(request)).await {
@@ -152,9 +153,7 @@ impl Gate {
         let response = answers::finish(response);
         match needs_leader {
             true => led::end_without_leader(response, Arc::clone(&self.etcd.api), is_watch),
-            false if is_watch => {
-                led::end_when_stuck(response, Arc::clone(&self.etcd.api), connection)
-            }
+            false if is_watch => led::end_when_stuck(response, Arc::clone(&self.etcd.api)),
             false => response,
         }
     }

@@ -116,6 +116,9 @@ impl Etcd {
             let Some(session) = self.session(caller, id).await? else {
                 return Ok(0);
             };
+            if super::line::waits_in_vain(&self.api, session.id) {
+                return Err(errors::behind());
+            }
             if !caller.has_ownerless_leases
                 && self.api.publisher.version().state.is_ownerless(session)
             {

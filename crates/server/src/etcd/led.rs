@@ -15,7 +15,6 @@ use tonic::Status;
 
 use super::errors;
 use crate::api::ApiState;
-use crate::http::Connection;
 use crate::http::headers::HAS_LEADER;
 
 /// Whether the metadata field `hasleader` asks for a leader.
@@ -48,16 +47,9 @@ pub(super) fn end_without_leader(
 
 /// Ends a watch once this server is stuck. A lock's waiter would otherwise keep its place in line,
 /// and never learn that it is first.
-pub(super) fn end_when_stuck(
-    answer: Response<Body>,
-    api: Arc<ApiState>,
-    connection: Option<Connection>,
-) -> Response<Body> {
+pub(super) fn end_when_stuck(answer: Response<Body>, api: Arc<ApiState>) -> Response<Body> {
     end_when(answer, async move {
         api.contact.stuck().await;
-        if let Some(connection) = connection {
-            connection.send_away(false);
-        }
         errors::behind()
     })
 }

@@ -25,6 +25,7 @@ use tonic::{Code, Status};
 
 use super::{Caller, Etcd, TXN_OPS_MAX, checked, convert, errors};
 use crate::admission::ORIGIN;
+use crate::api::ApiState;
 use crate::publish::Version;
 
 /// A waiting call fails after this time without a leader: another server may know one.
@@ -38,6 +39,8 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 /// How long the server tries to delete the key of a caller that disconnected. After that, the key
 /// stays until its lease ends.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(600);
+/// How many keys of a lease a keep-alive may look at.
+const PLACES_CHECKED_MAX: usize = 64;
 
 /// One place in a line.
 #[derive(Clone, Debug)]
@@ -108,6 +111,26 @@ fn compare(key: &Blob, target: CompareTarget) -> Compare {
         target,
         range: single(key),
     }
+}
+
+/// Whether a lease waits for a lock or election that this server is too far behind to grant. Keeping
+/// it alive here would hold up all waiters behind it.
+pub(crate) fn waits_in_vain(api: &ApiState, lease: SessionId) -> bool {
+    api.contact.is_stuck() && is_waiting(api.publisher.version().state.kv(), lease.0)
+}
+
+fn is_waiting(store: &KvStore, lease: u64) -> bool {
+    let suffix = format!("/{lease:x}");
+    store.lease_keys(lease).take(PLACES_CHECKED_MAX).any(|key| {
+        let (Some(name), Some(own)) = (key.strip_suffix(suffix.as_bytes()), store.get(key)) else {
+            return false;
+        };
+        !store.holds(&Compare {
+            result: CompareResult::Greater,
+            target: CompareTarget::Create(convert::signed(own.create_revision) - 1),
+            range: below(&prefix(name)).range,
+        })
+    })
 }
 
 /// An error of the recipes: etcd gives them no code of their own.
@@ -525,4 +548,31 @@ pub(super) fn withdrawal(key: &Blob, only_if: CompareTarget) -> KvOp {
         })],
         failure: Vec::new(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd::space::Space;
+
+    #[test]
+    fn a_lease_waits_only_behind_an_older_key_of_its_line() {
+        let mut space = Space::default();
+        for (id, key) in [(12, "lock/c"), (11, "lock/b"), (10, "lock/other")] {
+            space.apply(Command::GrantLease {
+                caller: None,
+                id,
+                ttl_ms: 60_000,
+            });
+            let op = KvOp::Put(Put {
+                key: key.into(),
+                lease: convert::signed(id),
+                ..Put::default()
+            });
+            space.apply(Command::Kv { caller: None, op });
+        }
+        space.publish(false);
+        let waits = |lease| is_waiting(space.version().state.kv(), lease);
+        assert_eq!([12, 11, 10].map(waits), [false, true, false]);
+    }
 }
