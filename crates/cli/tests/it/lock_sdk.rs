@@ -1,6 +1,8 @@
 //! The SDK's locks: a holder always has its key, whatever other users of its session or operators
 //! do.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorate_client::{ErrorKind, KeyRange, Kv, Lock, Read, Session, SessionEvents, SessionOptions};
@@ -18,10 +20,14 @@ struct Holder {
 
 impl Holder {
     async fn open(cluster: &Cluster) -> Self {
+        Self::open_with(cluster, SessionOptions::default()).await
+    }
+
+    async fn open_with(cluster: &Cluster, options: SessionOptions) -> Self {
         let client = cluster.client();
         let options = SessionOptions {
             ttl: Duration::from_secs(20),
-            ..SessionOptions::default()
+            ..options
         };
         let (session, events) = client.open_session(options).await.unwrap();
         Self {
@@ -187,4 +193,17 @@ async fn a_waiter_whose_key_was_deleted_stands_in_line_again_and_one_at_a_time_h
         lock.unlock().await.unwrap();
     }
     assert!(tokens.is_sorted_by(|one, next| one < next), "{tokens:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lock_waits_for_the_first_confirmation_of_its_session() {
+    let cluster = tokio::task::block_in_place(Cluster::start);
+    let was_asked = AtomicBool::new(false);
+    let options = SessionOptions {
+        // This skips the first keep-alive.
+        health: Arc::new(move || was_asked.swap(true, Ordering::SeqCst)),
+        ..SessionOptions::default()
+    };
+    let holder = Holder::open_with(&cluster, options).await;
+    holder.assert_holds(&finished(holder.locking()).await).await;
 }

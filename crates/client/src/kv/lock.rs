@@ -70,7 +70,7 @@ impl Kv {
         loop {
             let (seat, first) = Seat::take(self, session.shared(), &entry).await?;
             let is_first = first == seat.token() || self.wait(session, &entry, &seat).await?;
-            if is_first && let Some(lock) = taken(session, name, seat)? {
+            if is_first && let Some(lock) = taken(session, name, seat).await? {
                 return Ok(lock);
             }
         }
@@ -90,7 +90,7 @@ impl Kv {
                 let what = format!("lock `{name}`: another holds it, with token {first}");
                 return Err(Error::new(ErrorKind::Conflict, what));
             }
-            if let Some(lock) = taken(session, name, seat)? {
+            if let Some(lock) = taken(session, name, seat).await? {
                 return Ok(lock);
             }
         }
@@ -151,8 +151,21 @@ fn entry(session: &Session, name: &str) -> Entry {
     }
 }
 
+/// Waits until a new session's first keep-alive is answered, or the session is over.
+async fn first_confirmation(session: &Session) {
+    loop {
+        let changed = session.shared().confirmation_changed.notified();
+        if session.valid_until().is_some() || session.is_over() {
+            return;
+        }
+        changed.await;
+    }
+}
+
 /// The lock, once first in the queue. `None` if another call has given up the place meanwhile.
-fn taken(session: &Session, name: &str, mut seat: Seat) -> Result<Option<Lock>, Error> {
+async fn taken(session: &Session, name: &str, mut seat: Seat) -> Result<Option<Lock>, Error> {
+    // The key may be written before that answer arrives. A timeout is reported below.
+    let _ = tokio::time::timeout(session.ttl(), first_confirmation(session)).await;
     if seat.is_over() {
         return Ok(None);
     }

@@ -33,6 +33,8 @@ const ORDERS_SILENCE_MIN: Duration = Duration::from_millis(2_500);
 pub(crate) struct Shared {
     /// The process that opened the session. A forked child believes nothing.
     pub(crate) pid: u32,
+    /// Notified after each update of `valid_until`.
+    pub(crate) confirmation_changed: Notify,
     /// Until when the session is confirmed, on the boot-time clock; 0: it is not.
     pub(crate) valid_until: AtomicU64,
     /// Events that the owner has not taken yet.
@@ -118,6 +120,7 @@ impl Shared {
         };
         Self {
             pid: std::process::id(),
+            confirmation_changed: Notify::new(),
             valid_until: AtomicU64::new(0),
             backlog: AtomicUsize::new(0),
             places: Places::default(),
@@ -179,6 +182,7 @@ impl Shared {
     fn publish_confirmation(&self, belief: &Belief) {
         let until = belief.core.valid_until().map_or(0, |until| until.0);
         self.valid_until.store(until, Ordering::SeqCst);
+        self.confirmation_changed.notify_waiters();
     }
 
     pub(crate) fn keep_alive_sent(&self, now: Time) -> u64 {
