@@ -11,7 +11,7 @@ use crate::{Consensus, Payload};
 
 /// Candidate and voter may each have to finish an earlier sync first.
 const SYNCS_PER_ELECTION: u32 = 4;
-/// One long stall says little about the next sync.
+/// Caps the sync time, so that a single long stall does not delay elections for long.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 const VOTE_TIME_MAX: Duration = Duration::from_secs(10);
 /// With slower syncs, a handover would leave the cluster without a leader for a second.
@@ -23,7 +23,7 @@ pub(crate) struct SlowSyncs {
     /// When this replica last stood, or granted a vote or pre-vote.
     voted_at: Option<Time>,
     stood_at: Option<Time>,
-    /// How long a vote took that came after the last candidacy had timed out.
+    /// The delay of the last vote that missed the election timeout. It extends the next timeout.
     late_vote_time: Duration,
 }
 
@@ -38,7 +38,7 @@ impl SlowSyncs {
         2 * std::mem::take(&mut self.late_vote_time)
     }
 
-    /// This is all that a candidate learns of its voters' disks.
+    /// Records a vote that arrived after the election timed out, a sign of a slow voter.
     pub(crate) fn note_late_vote(&mut self, now: Time) {
         if let Some(stood_at) = self.stood_at {
             self.late_vote_time = now.since(stood_at).min(VOTE_TIME_MAX);

@@ -11,7 +11,7 @@ use quorate_types::{ReplicaId, Time};
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Shorter syncs fit into any election timeout.
 const SLOW_SYNC: Duration = Duration::from_millis(50);
-/// How long the last sync's time stands for the next one's.
+/// How long the last sync's duration is used as an estimate.
 const SYNC_TIME_KEPT: Duration = Duration::from_secs(10);
 
 /// The writes that the disk has not finished.

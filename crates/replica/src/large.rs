@@ -18,7 +18,7 @@ use crate::replica::Replica;
 
 /// How much log one unit of effort counts as.
 const EFFORT_BYTES: usize = 4;
-/// An entry of this effort takes about a second.
+/// Stop counting here: the estimate itself scans the keys.
 const EFFORT_COUNTED_MAX: usize = 10_000_000;
 
 /// An entry and the state to apply it to.
@@ -61,7 +61,7 @@ impl LargeEntry {
         let (before, mut events) = (state.clone(), Vec::new());
         let outcome = state.apply(entry.index, entry.term, envelope, &mut events);
         let effort = match outcome {
-            // Counting is work too, which a caller without rights must not cause.
+            // The estimate scans keys, so skip it for a command that was denied.
             Err(Rejection::Denied { .. } | Rejection::Kv(KvError::Auth(_))) => 0,
             _ => before
                 .effort(envelope, EFFORT_COUNTED_MAX)

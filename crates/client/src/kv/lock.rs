@@ -164,7 +164,7 @@ async fn first_confirmation(session: &Session) {
 
 /// The lock, once first in the queue. `None` if another call has given up the place meanwhile.
 async fn taken(session: &Session, name: &str, mut seat: Seat) -> Result<Option<Lock>, Error> {
-    // The key may be written before that answer arrives. A timeout is reported below.
+    // The key may be written before the first keep-alive is answered. A timeout is reported below.
     let _ = tokio::time::timeout(session.ttl(), first_confirmation(session)).await;
     if seat.is_over() {
         return Ok(None);

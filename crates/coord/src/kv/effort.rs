@@ -16,7 +16,8 @@ const SORT_COMPARISONS: usize = 4;
 const SORT_EFFORT_MAX: usize = 10;
 /// Searching a key's history, for each doubling of its versions.
 pub(super) const HISTORY_EFFORT: usize = 32;
-/// How many keys a transaction may visit beyond twice the key space. Nothing can cancel it.
+/// A transaction may visit twice the number of live keys, plus this many. The limit exists
+/// because apply cannot be interrupted.
 const EXTRA_VISITS_MAX: usize = 10_000_000;
 
 pub(crate) fn key_effort(key: &[u8]) -> usize {
@@ -83,7 +84,7 @@ struct Countdown<'a> {
     left: usize,
     /// The values put so far, which a later read may sort.
     put_bytes: usize,
-    /// After a write, any key may have changed since a past revision.
+    /// Whether the transaction has written. If so, its past reads count every key as changed.
     has_written: bool,
 }
 
@@ -165,7 +166,7 @@ impl Countdown<'_> {
         self.spend(found.map(|(key, _)| passes * key_effort(key)));
     }
 
-    /// Short values cost nothing, so only the keys that were counted before bound this scan.
+    /// Count the range's keys first: short values cost nothing, so they would not end this scan.
     fn values(&mut self, range: &KeyRange, past: Option<u64>, comparisons: usize) {
         let store = self.store;
         let found = range

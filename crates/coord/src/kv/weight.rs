@@ -229,8 +229,8 @@ impl<'a> Estimate<'a> {
                 let found = read.range.bounds().map(|it| self.store.scan_at(it, past));
                 found.into_iter().flatten().for_each(add);
             }
-            // A lock reads one key of its queue in each branch, and must not wait because that is
-            // long. So a sample is enough.
+            // Locks read their first waiter with `limit == 1`, once in each branch. Sample the
+            // range, so that a lock with many waiters still gets a quick estimate.
             _ if read.limit == 1 => {
                 let is_whole = self.visit(&read.range, self.keys_max / 4, add);
                 (is_whole || self.visited < self.keys_max).then_some(())?;

@@ -21,10 +21,10 @@ use crate::witness::too_far_behind;
 
 /// Maximum number of names in each list of pending changes.
 const NAMES_MAX: usize = 100;
-/// More groups are scanned on a blocking thread.
+/// Above this many groups, the scan runs on a blocking thread.
 const FEW_GROUPS: usize = 2_000;
 
-/// One scan at a time. They are no range reads, because `status` must work in a flood of those.
+/// Allows one scan at a time. Scans bypass admission, so that `status` works during a read flood.
 static SCANNING: Semaphore = Semaphore::const_new(1);
 
 /// Changes of groups that have not taken effect.

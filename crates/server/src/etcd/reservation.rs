@@ -10,7 +10,8 @@ use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
 
 /// Each range may visit each put, at the port and again on every server.
 const PAIRS_MAX: usize = 10_000_000;
-/// A lock's transaction has fewer entries, and must not wait because its queue is long.
+/// Transactions up to this size skip the effort test, so that taking a lock with many waiters
+/// does not queue as a range read.
 const FEW_ENTRIES: usize = 8;
 /// How much memory deletions may take between two compactions, once none is left.
 const UNCOMPACTED_BYTES_MAX: u64 = 8 << 20;
@@ -52,7 +53,7 @@ fn only_deletes(op: &KvOp) -> bool {
     }
 }
 
-/// A write's memory. `None` if the network thread must not measure it, or check its effort.
+/// Estimates a write's memory. `None` if the write is too large for that on the network thread.
 fn quick_estimate(store: &KvStore, op: &KvOp, room: usize) -> Option<usize> {
     let is_modest =
         op.txn_entries() <= FEW_ENTRIES || store.effort(op, SMALL_EFFORT) < SMALL_EFFORT;
