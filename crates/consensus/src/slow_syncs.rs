@@ -14,6 +14,8 @@ const SYNCS_PER_ELECTION: u32 = 4;
 /// Caps the sync time, so that a single long stall does not delay elections for long.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 const VOTE_TIME_MAX: Duration = Duration::from_secs(10);
+/// An older late vote says nothing about its voter's disk.
+const LATE_VOTE_KEPT: Duration = Duration::from_secs(10);
 /// With slower syncs, a handover would leave the cluster without a leader for a second.
 const TAKEOVER_SYNC_MAX: Duration = Duration::from_millis(250);
 
@@ -23,8 +25,8 @@ pub(crate) struct SlowSyncs {
     /// When this replica last stood, or granted a vote or pre-vote.
     voted_at: Option<Time>,
     stood_at: Option<Time>,
-    /// The delay of the last vote that missed the election timeout. It extends the next timeout.
-    late_vote_time: Duration,
+    /// When a vote last missed the election timeout, and its delay. It extends the next timeout.
+    late_vote: Option<(Time, Duration)>,
 }
 
 impl SlowSyncs {
@@ -35,13 +37,16 @@ impl SlowSyncs {
     /// This replica stands. Returns how much longer it waits for votes.
     pub(crate) fn stand(&mut self, now: Time) -> Duration {
         (self.voted_at, self.stood_at) = (Some(now), Some(now));
-        2 * std::mem::take(&mut self.late_vote_time)
+        match self.late_vote.take() {
+            Some((at, delay)) if now.since(at) < LATE_VOTE_KEPT => 2 * delay,
+            _ => Duration::ZERO,
+        }
     }
 
     /// Records a vote that arrived after the election timed out, a sign of a slow voter.
     pub(crate) fn note_late_vote(&mut self, now: Time) {
         if let Some(stood_at) = self.stood_at {
-            self.late_vote_time = now.since(stood_at).min(VOTE_TIME_MAX);
+            self.late_vote = Some((now, now.since(stood_at).min(VOTE_TIME_MAX)));
         }
     }
 
@@ -65,5 +70,22 @@ impl<C: Payload> Consensus<C> {
     /// Says how long a sync takes, or zero if that is too short to matter.
     pub fn note_sync_time(&mut self, time: Duration) {
         self.disk.slow_syncs.sync_time = time;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_vote_extends_only_a_candidacy_that_follows_soon() {
+        let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
+        let extension_at = |seconds| {
+            let mut syncs = SlowSyncs::default();
+            syncs.stand(at(0));
+            syncs.note_late_vote(at(3));
+            syncs.stand(at(seconds)).as_secs()
+        };
+        assert_eq!([4, 60].map(extension_at), [6, 0]);
     }
 }
