@@ -12,7 +12,7 @@ use quorate_wire::api::{
     RecordProof,
 };
 
-use super::{ApiState, REACH_TIMEOUT};
+use super::{ApiState, REACH_TIMEOUT, refusal};
 use crate::record::blocking;
 
 /// Most pages that are searched for a name in one call, so that each ends soon.
@@ -155,10 +155,13 @@ impl ApiState {
                 format!("the audit log has {size} items, so there is no proof for {asked}");
             return Err(ApiError::invalid(message));
         }
-        let _seat = self.admit_list(caller).await?;
-        let proof = blocking(&reader, move |it| match request.what {
-            ProvenRecord::Item(number) => it.prove_item(number),
-            ProvenRecord::Continues(before) => it.prove_continuation(before),
+        let seat = self.admit_list(caller).await?;
+        let proof = blocking(&reader, move |it| {
+            let _seat = seat;
+            match request.what {
+                ProvenRecord::Item(number) => it.prove_item(number),
+                ProvenRecord::Continues(before) => it.prove_continuation(before),
+            }
         });
         Ok(RecordProof {
             hashes: proof
@@ -208,6 +211,7 @@ impl ApiState {
     /// Hashes of complete subtrees over 256^`level` items each. `None` if the tree is too small.
     pub(crate) async fn hashes(
         &self,
+        user: &Principal,
         level: u32,
         from: u64,
         count: u64,
@@ -219,8 +223,15 @@ impl ApiState {
         if needed.is_none_or(|it| it > reader.tree.size()) {
             return Ok(None);
         }
-        let hashes = blocking(&reader, move |it| it.tile(level, from, count)).await;
-        let hashes = hashes.ok_or_else(|| self.damaged("the tile is wrong"))?;
+        let admitted = self.calls.admission.admit_read(user).await;
+        let seat = admitted.map_err(refusal::of)?;
+        let hashes = blocking(&reader, move |it| {
+            let _seat = seat;
+            it.tile(level, from, count)
+        });
+        let hashes = hashes
+            .await
+            .ok_or_else(|| self.damaged("the tile is wrong"))?;
         Ok(Some(hashes.iter().flat_map(|hash| hash.0).collect()))
     }
 

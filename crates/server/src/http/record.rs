@@ -83,12 +83,16 @@ fn parse(tile: &str) -> Option<(u32, u64, u64)> {
     is_tile.then_some((level.parse().ok()?, from, width))
 }
 
-async fn tile(State(api): State<Arc<ApiState>>, Path(tile): Path<String>) -> Response {
+async fn tile(
+    State(api): State<Arc<ApiState>>,
+    Extension(caller): Extension<Principal>,
+    Path(tile): Path<String>,
+) -> Response {
     let Some((level, from, width)) = parse(&tile) else {
         let message = format!("`{tile}` is not the path of a tile, such as 0/x001/234.p/5\n");
         return (StatusCode::BAD_REQUEST, message).into_response();
     };
-    match api.hashes(level, from, width).await {
+    match api.hashes(&caller, level, from, width).await {
         Err(error) => refused(&error),
         Ok(Some(hashes)) => {
             let kind = HeaderValue::from_static("application/octet-stream");
