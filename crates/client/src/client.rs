@@ -457,7 +457,7 @@ impl Client {
             }),
             Ok(answer) => answer,
             Err(_) => Err(ApiError::unknown_outcome(format!(
-                "{address} did not answer within {timeout:?}"
+                "{address} did not answer within {timeout:.1?}"
             ))),
         };
         (at, began, answer)

@@ -59,7 +59,7 @@ pub(super) enum Attempt {
 impl Attempt {
     /// There was no answer in time.
     pub(super) fn silent(address: &str, after: std::time::Duration) -> Self {
-        let message = format!("{address} did not answer within {after:?}");
+        let message = format!("{address} did not answer within {after:.1?}");
         Self::Kv(
             ErrorKind::Unknown,
             KvRefusal {
