@@ -14,6 +14,7 @@ use quorate_client::{Client, ClientOptions};
 use quorate_types::{GroupName, GroupSpec};
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb};
 use rustix::process::Signal;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::{Cluster, Process, eventually};
 
@@ -141,6 +142,31 @@ impl Limited {
         let (sender, connection) = h2::client::handshake(socket).await.unwrap();
         tokio::spawn(connection);
         sender.ready().await.unwrap()
+    }
+
+    /// Reads 128 KiB a second behind wide windows, so that answers pile up at the server.
+    async fn connect_slow_reader(&self) -> h2::client::SendRequest<Bytes> {
+        let socket = tokio::net::TcpStream::connect(&self.address).await.unwrap();
+        let (mut from_server, to_server) = socket.into_split();
+        let (throttled, mut relay) = tokio::io::simplex(1 << 20);
+        let (sender, connection) = h2::client::Builder::new()
+            .initial_window_size(64 << 20)
+            .initial_connection_window_size(64 << 20)
+            .handshake(tokio::io::join(throttled, to_server))
+            .await
+            .unwrap();
+        tokio::spawn(connection);
+        let (mut caller, head) = (sender.clone(), self.head("etcdserverpb.KV/Range"));
+        tokio::spawn(async move {
+            let (mut buffer, mut calls) = (vec![0; 64 << 10], Vec::new());
+            while let Ok(read @ 1..) = from_server.read(&mut buffer).await {
+                drop(relay.write_all(&buffer[..read]).await);
+                // The server would ping a silent client, and close it when the ping stays unread.
+                calls.push(caller.send_request(head.clone(), true));
+                tokio::time::sleep(Duration::from_millis(500)).await;
+            }
+        });
+        sender
     }
 
     fn head(&self, path: &str) -> http::Request<()> {
@@ -589,19 +615,10 @@ async fn small_unread_messages_count_too() {
     let Some(limited) = Limited::start().await else {
         return;
     };
-    let socket = tokio::net::TcpStream::connect(&limited.address).await;
-    let mut builder = h2::client::Builder::new();
-    let builder = builder
-        .initial_window_size(64 << 20)
-        .initial_connection_window_size(64 << 20);
-    let (sender, mut connection) = builder.handshake(socket.unwrap()).await.unwrap();
+    let sender = limited.connect_slow_reader().await;
     let request = framed(&v3electionpb::LeaderRequest { name: "f".into() });
     let observe = |_| limited.call(&sender, "v3electionpb.Election/Observe", request.clone());
-    // After this, nothing reads the socket.
-    let _unread = tokio::select! {
-        streams = join_all((0..100).map(observe)) => streams,
-        ended = &mut connection => panic!("{ended:?}"),
-    };
+    let _unread = join_all((0..100).map(observe)).await;
     let kv = limited.client.kv();
     for _ in 0..100 {
         kv.put("f/1", vec![0; 3_500]).await.unwrap();
