@@ -129,7 +129,7 @@ impl<C: Payload> Consensus<C> {
     }
 
     /// The voters that operators prefer to this leader, and that answer, are nearly caught up and
-    /// may lead. The most preferred comes first.
+    /// may lead. The most preferred comes first, then the longest log: a slow disk lags.
     fn better_placed(&self, now: Time) -> Vec<ReplicaId> {
         let Some(leading) = &self.leading else {
             return Vec::new();
@@ -151,7 +151,10 @@ impl<C: Payload> Consensus<C> {
             .filter(|id| configuration.preference(*id) > own)
             .filter(is_fit)
             .collect();
-        better.sort_by_key(|id| (Reverse(configuration.preference(*id)), *id));
+        better.sort_by_key(|id| {
+            let matched = leading.progress[id].matched;
+            (Reverse((configuration.preference(*id), matched)), *id)
+        });
         better
     }
 }

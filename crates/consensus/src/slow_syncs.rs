@@ -16,8 +16,6 @@ const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 const VOTE_TIME_MAX: Duration = Duration::from_secs(10);
 /// An older late vote says nothing about its voter's disk.
 const LATE_VOTE_KEPT: Duration = Duration::from_secs(10);
-/// With slower syncs, a handover would leave the cluster without a leader for a second.
-const TAKEOVER_SYNC_MAX: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SlowSyncs {
@@ -59,10 +57,6 @@ impl SlowSyncs {
     pub(crate) fn is_electing(&self, now: Time) -> bool {
         self.voted_at
             .is_some_and(|at| now.since(at) < self.election_time())
-    }
-
-    pub(crate) fn allows_takeover(&self) -> bool {
-        self.sync_time < TAKEOVER_SYNC_MAX
     }
 }
 

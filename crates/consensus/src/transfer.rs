@@ -284,7 +284,7 @@ impl<C: Payload> Consensus<C> {
             && self.leader == Some(from);
         if is_asked && self.applying.backlog == Backlog::Busy {
             self.applying.asked = Some((from, term, self.log.last()));
-        } else if is_asked && self.may_stand() && self.disk.slow_syncs.allows_takeover() {
+        } else if is_asked && self.may_stand() {
             self.campaign(now, out);
         }
     }

@@ -1,11 +1,11 @@
 //! Detects a stalled disk, which may stop finishing writes without reporting an error.
 //!
-//! It only sees which writes were ordered, and which were reported durable.
+//! It only sees which writes were ordered, which were reported durable, and what is committed.
 
 use std::time::Duration;
 
 use quorate_consensus::WriteSeq;
-use quorate_types::{ReplicaId, Time};
+use quorate_types::{LogIndex, ReplicaId, Time};
 
 /// The longest wait between two attempts to hand over leadership.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -13,6 +13,11 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 const SLOW_SYNC: Duration = Duration::from_millis(50);
 /// How long the last sync's duration is used as an estimate.
 const SYNC_TIME_KEPT: Duration = Duration::from_secs(10);
+/// A handover stops the service for several of the others' syncs. So a leader first waits for its
+/// own disk for as long as this many commits take.
+const PATIENCE_COMMITS: u32 = 8;
+/// A hung disk must not keep the leadership for longer, since its writes pile up in memory.
+const PATIENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The writes that the disk has not finished.
 ///
@@ -27,6 +32,9 @@ pub(crate) struct DiskWatch {
     owed_since: Option<Time>,
     /// When the last sync ended, and how long it took.
     last_sync: Option<(Time, Duration)>,
+    /// At a leader: the entry whose commit is being timed, and since when.
+    timed_entry: Option<(LogIndex, Time)>,
+    last_commit_time: Duration,
     /// At a leader: the replica last offered the leadership, and when it may try again.
     pub(crate) tried: Option<ReplicaId>,
     pub(crate) try_at: Time,
@@ -40,6 +48,8 @@ impl DiskWatch {
             ordered: WriteSeq::default(),
             owed_since: None,
             last_sync: None,
+            timed_entry: None,
+            last_commit_time: Duration::ZERO,
             tried: None,
             try_at: Time::ZERO,
             wait: Duration::ZERO,
@@ -58,9 +68,10 @@ impl DiskWatch {
         (self.tried, self.try_at, self.wait) = (None, Time::ZERO, Duration::ZERO);
     }
 
-    /// The step loop stalled, so reports of the disk may be unread. Start measuring again.
-    pub(crate) fn paused(&mut self, now: Time) {
-        if self.owed_since.is_some() {
+    /// The step loop stalled, so reports of the disk may be unread. Start measuring again, unless
+    /// the disk had stalled before the pause.
+    pub(crate) fn paused(&mut self, since: Time, now: Time) {
+        if self.owed_since.is_some() && self.stalled_since(since).is_none() {
             self.owed_since = Some(now);
         }
     }
@@ -80,6 +91,31 @@ impl DiskWatch {
             .map(|(_, time)| time)
             .max(self.owed_since.map(|at| now.since(at)));
         longer.filter(|it| *it >= SLOW_SYNC).unwrap_or_default()
+    }
+
+    /// Times a leader's commits, one entry at a time. While its own disk is stalled, they show how
+    /// fast the other disks are.
+    pub(crate) fn time_commits(&mut self, last: LogIndex, commit: LogIndex, now: Time) {
+        if let Some((_, since)) = self.timed_entry.take_if(|(index, _)| *index <= commit) {
+            self.last_commit_time = now.since(since);
+        }
+        if last > commit {
+            self.timed_entry.get_or_insert((last, now));
+        }
+    }
+
+    pub(crate) fn forget_commits(&mut self) {
+        (self.timed_entry, self.last_commit_time) = (None, Duration::ZERO);
+    }
+
+    /// Whether this leader's disk is so much slower than the others that a handover is worth it.
+    pub(crate) fn is_slower_than_others(&self, now: Time) -> bool {
+        let pending = self
+            .timed_entry
+            .map_or(Duration::ZERO, |(_, since)| now.since(since));
+        let patience = PATIENCE_MAX.min(PATIENCE_COMMITS * self.last_commit_time.max(pending));
+        self.owed_since
+            .is_some_and(|since| now.since(since) >= patience)
     }
 
     /// When a leader has to check: the disk becomes stalled, or another attempt is due.
@@ -133,9 +169,15 @@ mod tests {
     fn a_pause_of_the_process_is_not_the_disks() {
         let mut disk = watch();
         disk.ordered(WriteSeq(1), at(100));
-        disk.paused(at(5_000));
+        disk.paused(at(200), at(5_000));
         assert_eq!(disk.stalled_since(at(5_100)), None);
         assert_eq!(disk.stalled_since(at(5_300)), Some(at(5_000)));
+        disk.paused(at(5_300), at(9_000));
+        assert_eq!(
+            disk.stalled_since(at(9_000)),
+            Some(at(5_000)),
+            "a pause ends no stall"
+        );
     }
 
     #[test]

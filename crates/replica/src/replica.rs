@@ -199,6 +199,12 @@ impl Replica {
         if !orders.is_empty() {
             self.settle(now, orders, out);
         }
+        match self.lead {
+            Some(_) => self
+                .disk
+                .time_commits(self.last_index(), self.commit(), now),
+            None => self.disk.forget_commits(),
+        }
         self.name_entry(now, out);
         self.time_out_calls(now, out);
         self.pending
@@ -632,7 +638,7 @@ impl Replica {
         if is_late {
             self.stalls.0 += 1;
             self.stalls.1 += now.since(self.due);
-            self.disk.paused(now);
+            self.disk.paused(self.last_step, now);
         }
         match &mut self.lead {
             Some(lead) if is_late => lead.note_stall(now.since(self.last_step)),
@@ -645,6 +651,9 @@ impl Replica {
     fn leave_stalled_disk(&mut self, now: Time, orders: &mut Vec<Order<Envelope>>) {
         if self.lead.is_none() || now < self.disk.try_at {
             return;
+        }
+        if !self.disk.is_slower_than_others(now) {
+            return self.disk.found_nobody(now);
         }
         let tried = self.disk.tried;
         match self

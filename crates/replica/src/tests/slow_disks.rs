@@ -1,6 +1,6 @@
 //! Disks whose syncs outlast the election timeout.
 
-use quorate_consensus::WriteSeq;
+use quorate_consensus::{MemberChange, WriteSeq};
 
 use super::*;
 
@@ -56,6 +56,14 @@ impl Cluster {
         }
     }
 
+    fn write(&mut self, id: u128) {
+        let groups = vec![(GroupName::new("g").unwrap(), GroupSpec::default())];
+        self.call(
+            self.leader(),
+            proposal(id, Command::CreateGroups { groups }),
+        );
+    }
+
     fn highest_term(&self) -> u64 {
         self.replicas.values().map(|it| it.term().0).max().unwrap()
     }
@@ -68,12 +76,54 @@ fn a_leader_stays_if_all_disks_are_slow() {
         let (leader, term) = (cluster.leader(), cluster.highest_term());
         let commit = cluster.replicas[&leader].commit();
         for id in 1..=5 {
-            let groups = vec![(GroupName::new("g").unwrap(), GroupSpec::default())];
-            cluster.call(leader, proposal(id, Command::CreateGroups { groups }));
+            cluster.write(id);
             cluster.run_with_syncs(2 * times[0]);
         }
         assert_eq!(cluster.highest_term(), term, "{times:?}");
         assert!(cluster.replicas[&leader].commit().0 >= commit.0 + 5);
+    }
+}
+
+#[test]
+fn a_leader_with_a_hung_disk_hands_over_to_slow_ones() {
+    for (others, within_ms) in [(5, 1_000), (300, 6_000), (2_000, 30_000)] {
+        let mut cluster = Cluster::with_sync_times([3_600_000, others, others]);
+        let leader = cluster.leader();
+        cluster.write(1);
+        cluster.run_with_syncs(within_ms);
+        assert_ne!(cluster.leader(), leader, "{others}");
+    }
+}
+
+#[test]
+fn slow_disks_accept_an_ordered_handover() {
+    let mut cluster = Cluster::with_sync_times([300; 3]);
+    let leader = cluster.leader();
+    cluster.write(1);
+    cluster.run_with_syncs(1_000);
+    cluster.step(leader, Input::HandOver);
+    cluster.run_with_syncs(3_000);
+    assert_ne!(cluster.leader(), leader);
+}
+
+#[test]
+fn a_drained_leader_passes_over_a_slow_disk() {
+    for times in [[5, 60_000, 5], [5, 5, 60_000]] {
+        let mut cluster = Cluster::with_sync_times(times);
+        let id = cluster.leader();
+        let change = Box::new(MemberChange::Drain {
+            id,
+            is_forced: false,
+        });
+        cluster.call(
+            id,
+            Request::ChangeMembers {
+                change,
+                dry_run: false,
+            },
+        );
+        cluster.run_with_syncs(1_000);
+        assert_ne!(cluster.leader(), id, "{times:?}");
     }
 }
 
