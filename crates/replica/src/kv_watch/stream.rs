@@ -8,8 +8,10 @@ use super::{KvEvent, KvNotice, WatchKey};
 /// Answers to a client's requests that may wait. Then the client is no longer read from.
 pub(super) const ANSWERS_MAX: usize = 256;
 /// From this many watches that are behind, a few with many events catch up first.
-const CROWD: usize = 8;
-/// How many those are. They share the reading and encoding, but each finishes later.
+const CROWD: usize = 4;
+/// Those are one in this many, so that spreading watches over streams lets few more run at once.
+const BEHIND_PER_FAVOURED: usize = 64;
+/// Favoured watches share the reading and encoding, but each finishes later.
 const FAVOURED_MAX: usize = 4;
 /// How many pieces they get before the others get one.
 const FAVOURED_PIECES: u32 = 256;
@@ -109,7 +111,8 @@ impl<W> Stream<W> {
         };
         self.favoured.clear();
         if self.pieces_left > 0 {
-            self.favoured.extend(busy.iter().rev().take(FAVOURED_MAX));
+            let count = (self.behind.len() / BEHIND_PER_FAVOURED).clamp(1, FAVOURED_MAX);
+            self.favoured.extend(busy.iter().rev().take(count));
         }
     }
 

@@ -818,7 +818,7 @@ fn dispatching_to_one_of_100_000_watches_costs_what_one_costs() {
 
 /// Lets 300 watches of a key catch up with 5,000 revisions, of which every `step`th changes that
 /// key. Returns how many finish first, and after how many events.
-fn served_until_one_is_synced(step: usize) -> (usize, usize) {
+fn served_until_one_is_synced(watches: usize, step: usize) -> (usize, usize) {
     let mut log = Log::new();
     for at in 0..5_000 {
         log.write(&[(if at % step == 0 { "a" } else { "b" }, Some("1"))]);
@@ -828,14 +828,14 @@ fn served_until_one_is_synced(step: usize) -> (usize, usize) {
         start_revision: 1,
         ..spec("a", "")
     };
-    (0..300).for_each(|_| hub.create(stream, &from_start, log.revision));
+    (0..watches).for_each(|_| hub.create(stream, &from_start, log.revision));
     let mut sent = 0;
-    while hub.stats().behind == 300 {
+    while hub.stats().behind == watches {
         let caught = hub.take(stream).catch_up.unwrap().scan(&log);
         sent += caught.found.values().map(Vec::len).sum::<usize>();
         hub.settle(caught);
     }
-    let synced = 300 - hub.stats().behind;
+    let synced = watches - hub.stats().behind;
     drain(&mut hub, stream, &log);
     assert_eq!(hub.stats().behind, 0);
     (synced, sent)
@@ -843,7 +843,8 @@ fn served_until_one_is_synced(step: usize) -> (usize, usize) {
 
 #[test]
 fn busy_watches_of_a_stream_catch_up_a_few_at_a_time_and_quiet_ones_together() {
-    let (synced, sent) = served_until_one_is_synced(1);
+    let (synced, sent) = served_until_one_is_synced(300, 1);
     assert!(synced == 4 && sent < 45_000, "{synced} after {sent} events");
-    assert_eq!(served_until_one_is_synced(100), (300, 300 * 50));
+    assert_eq!(served_until_one_is_synced(300, 100), (300, 300 * 50));
+    assert_eq!(served_until_one_is_synced(6, 1).0, 1);
 }
