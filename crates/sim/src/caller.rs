@@ -509,6 +509,8 @@ impl World {
         let this = &mut self.callers[caller];
         this.specs += 1;
         let specs = this.specs;
+        // A group whose deadline is shorter than a commit is never led.
+        let deadline_min_ms = 20 * self.setup.sync.as_millis() as u64;
         let random = &mut self.random;
         let policy = match random.u8(..4) {
             0 => ElectionPolicy::Freshest {
@@ -533,7 +535,7 @@ impl World {
             },
             policy,
             readiness: random.bool(),
-            prepare_deadline_ms: random.u64(400..2_000),
+            prepare_deadline_ms: random.u64(400..2_000).max(deadline_min_ms),
             handover_deadline_ms: random.u64(200..3_000) + specs,
             handover_overdue: if random.bool() {
                 OverduePolicy::Abort

@@ -40,7 +40,7 @@ pub struct Scenario {
 }
 
 /// All scenarios.
-pub const ALL: [Scenario; 32] = [
+pub const ALL: [Scenario; 33] = [
     backbone::UNACKNOWLEDGED_SUFFIX,
     backbone::FIRST_ROUNDS,
     backbone::QUIET_NETWORK,
@@ -64,6 +64,7 @@ pub const ALL: [Scenario; 32] = [
     storage::SNAPSHOT_CUT_MIDWAY,
     storage::POWER_LOST_AROUND_WRITES,
     storage::LEADERS_DISK_STALLS,
+    storage::ALL_DISKS_SLOW,
     tenures::PAUSED_HOLDER_FORCED,
     tenures::LATE_DIRECTIVE,
     tenures::SLOW_REVOCATION,

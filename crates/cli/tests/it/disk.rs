@@ -341,4 +341,32 @@ fn a_standby_or_watch_at_a_server_whose_disk_hangs_does_not_wait_there() {
         .unwrap();
     watch.read_to_string(&mut answer).unwrap();
     assert!(answer.contains("waiting for the applied index"), "{answer}");
+    assert!(call_until_closed(&frozen).is_go_away());
+}
+
+/// Returns what has ended a connection that repeats a probe.
+#[tokio::main]
+async fn call_until_closed(endpoint: &str) -> h2::Error {
+    let socket = tokio::net::TcpStream::connect(endpoint.replace("http://", "")).await;
+    let (sender, connection) = h2::client::handshake(socket.unwrap()).await.unwrap();
+    tokio::spawn(connection);
+    let call = async || {
+        let head = http::Request::get(format!("{endpoint}/livez"))
+            .body(())
+            .unwrap();
+        sender
+            .clone()
+            .ready()
+            .await?
+            .send_request(head, true)?
+            .0
+            .await
+    };
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        if let Err(error) = call().await {
+            return error;
+        }
+        assert!(Instant::now() < deadline, "the connection stays open");
+    }
 }

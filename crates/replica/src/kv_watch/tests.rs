@@ -816,7 +816,7 @@ fn dispatching_to_one_of_100_000_watches_costs_what_one_costs() {
     }
 }
 
-/// Lets 300 watches of a key catch up with 5,000 revisions, of which every `step`th changes that
+/// Lets watches of a key catch up with 5,000 revisions, of which every `step`th changes that
 /// key. Returns how many finish first, and after how many events.
 fn served_until_one_is_synced(watches: usize, step: usize) -> (usize, usize) {
     let mut log = Log::new();

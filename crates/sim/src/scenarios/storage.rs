@@ -220,3 +220,28 @@ pub(super) const LEADERS_DISK_STALLS: Scenario = Scenario {
         ]
     },
 };
+
+/// The two syncs of a vote outlast the election timeout, also in the calm. A leader must still be
+/// elected, and stay long enough to serve (docs/internals/storage.md#slow-disks).
+pub(super) const ALL_DISKS_SLOW: Scenario = Scenario {
+    name: "all-disks-slow",
+    rule: "7",
+    setup: || {
+        let crash = Fault::OnLeader(Box::new(Fault::Crash {
+            server: 0,
+            power: false,
+            down: ms(2_000),
+        }));
+        let mut setup = peaceful(3, again(ms(8_000), ms(1), 1, &crash));
+        setup.sync = ms(100);
+        setup.timing.heartbeat_interval = ms(20);
+        setup.timing.detection_timeout = ms(100);
+        setup.timing_bounds.heartbeat_max = ms(20);
+        setup.timing_bounds.detection_min = ms(100);
+        setup.timing_bounds.detection_max = ms(100);
+        setup.election = ms(5_000);
+        setup.ttl_ms = (10_000, 15_000);
+        setup
+    },
+    shows: |stats| vec![("leaders", stats.leaders, 20..)],
+};
