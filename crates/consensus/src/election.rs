@@ -231,7 +231,7 @@ impl<C: Payload> Consensus<C> {
     ) {
         // Only pre-votes are sticky (protocol, section 1). Refusing a real vote while a leader is
         // heard could lock everybody out through a higher term.
-        let could_vote = self.could_vote(from, term);
+        let could_vote = self.could_vote(from, term) && !self.backs_rival_of(from, now);
         let has_log = last >= self.log.last();
         let hears_leader = self.hears_leader(now);
         if could_vote && hears_leader && self.role != Role::Leader {
@@ -325,7 +325,7 @@ impl<C: Payload> Consensus<C> {
         }
         if granted {
             self.candidacy.rounds_failed = 0;
-            self.disk.slow_syncs.note_grant(now);
+            self.disk.slow_syncs.note_vote(now);
             self.restart_election_timeout(now);
         }
         // The response waits until the vote is durable, like every message.

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use quorate_types::Time;
+use quorate_types::{ReplicaId, Time};
 
 use crate::{Consensus, Payload};
 
@@ -21,6 +21,8 @@ const LATE_VOTE_KEPT: Duration = Duration::from_secs(10);
 pub(crate) struct SlowSyncs {
     sync_time: Duration,
     /// When this replica last stood, or granted a vote or pre-vote.
+    granted_at: Option<Time>,
+    /// When it last granted a vote to another replica.
     voted_at: Option<Time>,
     stood_at: Option<Time>,
     /// When a vote last missed the election timeout, and its delay. It extends the next timeout.
@@ -29,12 +31,16 @@ pub(crate) struct SlowSyncs {
 
 impl SlowSyncs {
     pub(crate) fn note_grant(&mut self, now: Time) {
-        self.voted_at = Some(now);
+        self.granted_at = Some(now);
+    }
+
+    pub(crate) fn note_vote(&mut self, now: Time) {
+        (self.granted_at, self.voted_at) = (Some(now), Some(now));
     }
 
     /// This replica stands. Returns how much longer it waits for votes.
     pub(crate) fn stand(&mut self, now: Time) -> Duration {
-        (self.voted_at, self.stood_at) = (Some(now), Some(now));
+        (self.granted_at, self.stood_at) = (Some(now), Some(now));
         match self.late_vote.take() {
             Some((at, delay)) if now.since(at) < LATE_VOTE_KEPT => 2 * delay,
             _ => Duration::ZERO,
@@ -55,12 +61,23 @@ impl SlowSyncs {
 
     /// Whether the last election may still wait for a disk.
     pub(crate) fn is_electing(&self, now: Time) -> bool {
-        self.voted_at
+        self.granted_at
             .is_some_and(|at| now.since(at) < self.election_time())
     }
 }
 
 impl<C: Payload> Consensus<C> {
+    /// Whether this replica's slow vote may still elect a rival of `asker`. Replicas with fast disks
+    /// time out meanwhile, and with its pre-vote they would depose the winner.
+    pub(crate) fn backs_rival_of(&self, asker: ReplicaId, now: Time) -> bool {
+        let syncs = &self.disk.slow_syncs;
+        let is_recent = (syncs.voted_at).is_some_and(|at| now.since(at) < syncs.election_time());
+        let is_syncing = !syncs.sync_time.is_zero() && self.disk.hard_state != self.hard_state;
+        self.leader.is_none()
+            && (is_recent || is_syncing)
+            && self.hard_state.voted_for.is_some_and(|it| it != asker)
+    }
+
     /// Says how long a sync takes, or zero if that is too short to matter.
     pub fn note_sync_time(&mut self, time: Duration) {
         self.disk.slow_syncs.sync_time = time;

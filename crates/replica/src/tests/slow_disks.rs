@@ -13,9 +13,9 @@ pub(super) struct SlowDisk {
 }
 
 impl Cluster {
-    /// Three replicas with these sync times, the leader's first.
-    fn with_sync_times(times_ms: [u64; 3]) -> Self {
-        let mut cluster = Self::of(3);
+    /// Replicas with these sync times, the leader's first.
+    fn with_sync_times<const N: usize>(times_ms: [u64; N]) -> Self {
+        let mut cluster = Self::of(N as _);
         cluster.run(ms(1_000));
         let mut ids = Vec::from_iter(cluster.replicas.keys().copied());
         ids.sort_by_key(|it| *it != cluster.leader());
@@ -52,7 +52,9 @@ impl Cluster {
     fn run_with_syncs(&mut self, time_ms: u64) {
         for _ in 0..time_ms / 5 {
             self.run(ms(5));
-            (1..=3).for_each(|it| self.sync(ReplicaId(it)));
+            for id in Vec::from_iter(self.slow_disks.keys().copied()) {
+                self.sync(id);
+            }
         }
     }
 
@@ -127,23 +129,33 @@ fn a_drained_leader_passes_over_a_slow_disk() {
     }
 }
 
-#[test]
-fn slow_disks_elect_a_lasting_leader_within_a_few_terms() {
-    for [first, second] in [
-        [200, 200],
-        [600, 600],
-        [1_500, 1_500],
-        [5, 1_500],
-        [1_500, 5],
-        [300, 900],
-    ] {
-        let mut cluster = Cluster::with_sync_times([5, first, second]);
+/// Cuts off the leader of each cluster in which every follower's disk is fast, slow or in between.
+fn elect_with_each_mix_of_disks<const N: usize>(slow_ms: u64) {
+    let mut failures = Vec::new();
+    for mix in 0..3_usize.pow(N as u32 - 1) {
+        let time_of = |at| [5, slow_ms / 3, slow_ms][3 * mix / 3_usize.pow(at as u32) % 3];
+        let times: [u64; N] = std::array::from_fn(time_of);
+        let mut cluster = Cluster::with_sync_times(times);
         let term = cluster.highest_term();
         cluster.cut.insert(cluster.leader());
-        cluster.run_with_syncs(10 * first.max(second));
-        let elected = cluster.replicas[&cluster.leader()].term().0;
-        cluster.run_with_syncs(10_000);
-        assert_eq!(cluster.highest_term(), elected, "{first}, {second}");
-        assert!(elected <= term + 4, "{first}, {second}: term {elected}");
+        cluster.run_with_syncs(10 * slow_ms);
+        let elected = cluster.highest_term();
+        cluster.run_with_syncs(5_000);
+        let is_led = cluster
+            .replicas
+            .values()
+            .any(|it| it.role() == Role::Leader && it.term().0 == elected);
+        if !is_led || elected > term + 4 {
+            failures.push((times, elected, cluster.highest_term()));
+        }
+    }
+    assert_eq!(failures, []);
+}
+
+#[test]
+fn slow_disks_elect_a_lasting_leader_within_a_few_terms() {
+    for slow_ms in [200, 800, 1_500] {
+        elect_with_each_mix_of_disks::<3>(slow_ms);
+        elect_with_each_mix_of_disks::<5>(slow_ms);
     }
 }
