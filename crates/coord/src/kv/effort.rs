@@ -6,10 +6,14 @@ use quorate_text::Quantity;
 
 use super::{CompareTarget, KeyRange, KeyValue, KvChange, KvOp, KvStore, Range, SortTarget};
 use crate::command::validate;
+use crate::groups::keys::GROUP_KEYS_PREFIX;
 use crate::reply::Rejection;
 
 /// Comparing this many bytes of a key or value counts as one more visit.
 const BYTES_PER_UNIT: usize = 512;
+/// A group's value is built for each comparison, with its name escaped byte by byte.
+const GROUP_VALUE_EFFORT: usize = 4;
+const GROUP_KEY_BYTES_PER_UNIT: usize = 16;
 /// How often each value counts in a sort by value.
 const SORT_COMPARISONS: usize = 4;
 /// The most that sorting adds for each key.
@@ -46,7 +50,11 @@ fn sort_effort(read: &Range) -> usize {
 }
 
 fn value_effort(kv: &KeyValue) -> usize {
-    kv.value_len() / BYTES_PER_UNIT
+    let building = match kv.key.starts_with(GROUP_KEYS_PREFIX.as_bytes()) {
+        true => GROUP_VALUE_EFFORT + kv.key.len() / GROUP_KEY_BYTES_PER_UNIT,
+        false => 0,
+    };
+    building + kv.value_len() / BYTES_PER_UNIT
 }
 
 impl KvStore {
@@ -264,6 +272,17 @@ mod tests {
             store.effort(&txn([delete("a"), at(9)]), 500),
             5 + HISTORY_EFFORT
         );
+    }
+
+    #[test]
+    fn a_groups_value_counts_with_the_length_of_its_name() {
+        let store = filled(&[("a", "")]);
+        let mut kv = store.get(b"a").unwrap().clone();
+        assert_eq!(value_effort(&kv), 0);
+        kv.key = format!("{GROUP_KEYS_PREFIX}{}", "g".repeat(160))
+            .into_bytes()
+            .into();
+        assert_eq!(value_effort(&kv), 15);
     }
 
     #[test]
