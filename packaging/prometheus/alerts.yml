@@ -16,6 +16,19 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No server knows a leader: elections and writes have stopped."
+      - alert: QuorateServerMissing
+        expr: count by (job, cluster) (quorate_backbone_has_leader) < max_over_time(count by (job, cluster) (quorate_backbone_has_leader)[1h:1m]) unless on (job, cluster) up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A server has vanished from service discovery: see `quorate member list`. After a planned removal, this ends in an hour."
+      - alert: QuorateWritesStalled
+        # Heartbeats can keep a leader in office while nothing commits.
+        expr: sum by (job, cluster) (increase(quorate_calls_unknown_total[1m])) > 0 and sum by (job, cluster) (increase(quorate_backbone_applied_entries_total[1m])) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Calls time out, and no server has applied a write for a minute: see `quorate status`."
       - alert: QuorateServerCutOff
         expr: quorate_backbone_has_leader == 0 and on (job, cluster) quorate_backbone_has_leader == 1
         for: 30s
