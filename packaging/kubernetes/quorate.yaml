@@ -50,7 +50,7 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: "2381"
     spec:
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 60
       securityContext:
         runAsUser: 10001
         runAsGroup: 10001
@@ -97,6 +97,11 @@ spec:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
+          lifecycle:
+            # Paces a rollout, so that DNS caches learn one pod's address before the next changes.
+            # Some releases of Kubernetes ignore minReadySeconds for parallel pods.
+            preStop:
+              exec: {command: ["sleep", "30"]}
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             failureThreshold: 120

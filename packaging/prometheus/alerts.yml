@@ -24,11 +24,11 @@ groups:
           summary: "A server has vanished from service discovery: see `quorate member list`. After a planned removal, this ends in an hour."
       - alert: QuorateWritesStalled
         # Heartbeats can keep a leader in office while nothing commits.
-        expr: sum by (job, cluster) (increase(quorate_calls_unknown_total[1m])) > 0 and sum by (job, cluster) (increase(quorate_backbone_applied_entries_total[1m])) == 0
+        expr: sum by (job, cluster) (increase(quorate_log_entries_total[1m])) > 0 and sum by (job, cluster) (increase(quorate_backbone_applied_entries_total[1m])) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Calls time out, and no server has applied a write for a minute: see `quorate status`."
+          summary: "The log grows, but no server has applied an entry for a minute: see `quorate status`."
       - alert: QuorateServerCutOff
         expr: quorate_backbone_has_leader == 0 and on (job, cluster) quorate_backbone_has_leader == 1
         for: 30s

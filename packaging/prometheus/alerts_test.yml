@@ -6,7 +6,7 @@ tests:
     input_series:
       - {series: 'quorate_backbone_has_leader{job="quorate", instance="s1"}', values: "1x60"}
       - {series: 'quorate_backbone_has_leader{job="quorate", instance="s2"}', values: "1x30 stale"}
-      - {series: 'quorate_calls_unknown_total{job="quorate", instance="s1"}', values: "0+1x60"}
+      - {series: 'quorate_log_entries_total{job="quorate", instance="s1"}', values: "0+1x60"}
       - {series: 'quorate_backbone_applied_entries_total{job="quorate", instance="s1"}', values: "0+1x30 30x30"}
     alert_rule_test:
       - {eval_time: 150s, alertname: QuorateServerMissing, exp_alerts: []}
@@ -22,7 +22,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: quorate}
             exp_annotations:
-              summary: "Calls time out, and no server has applied a write for a minute: see `quorate status`."
+              summary: "The log grows, but no server has applied an entry for a minute: see `quorate status`."
   - interval: 5s
     input_series:
       - {series: 'quorate_peer_connections{job="quorate", instance="s1"}', values: "6x60"}
