@@ -29,6 +29,8 @@ const TTL_SECONDS_MAX: i64 = 9_000_000_000;
 /// takes an apply, which may be slow.
 const ENDING_STEPS_MAX: usize = 1_200;
 const ENDING_STEP: Duration = Duration::from_millis(50);
+/// Refusing a lock's waiter ends its stream, so the stream's other leases get this long to renew.
+const WAITER_REFUSAL_DELAY: Duration = Duration::from_millis(100);
 /// Attempts to find an id that is free.
 const DRAWS_MAX: usize = 8;
 
@@ -117,6 +119,7 @@ impl Etcd {
                 return Ok(0);
             };
             if super::line::waits_in_vain(&self.api, session.id) {
+                tokio::time::sleep(WAITER_REFUSAL_DELAY).await;
                 return Err(errors::behind());
             }
             if !caller.has_ownerless_leases
