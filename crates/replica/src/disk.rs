@@ -1,6 +1,6 @@
 //! Detects a stalled disk, which may stop finishing writes without reporting an error.
 //!
-//! It only sees which writes were ordered, which were reported durable, and what is committed.
+//! It does no I/O: it times the writes from request to sync, and the commits of a leader.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const SYNC_TIME_KEPT: Duration = Duration::from_secs(10);
 /// A handover stops the service for several of the others' syncs. So a leader first waits for its
 /// own disk for as long as this many commits take.
 const PATIENCE_COMMITS: u32 = 8;
-/// A hung disk must not keep the leadership for longer, since its writes pile up in memory.
+/// Caps that wait, because a leader with a hung disk keeps its unwritten entries in memory.
 const PATIENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The writes that the disk has not finished.

@@ -18,7 +18,7 @@ use crate::replica::Replica;
 
 /// How much log one unit of effort counts as.
 const EFFORT_BYTES: usize = 4;
-/// Stop counting here: the estimate itself scans the keys.
+/// Caps the estimate of effort, because estimating scans the keys too.
 const EFFORT_COUNTED_MAX: usize = 10_000_000;
 
 /// An entry and the state to apply it to.

@@ -161,7 +161,7 @@ impl Limited {
             let (mut buffer, mut calls) = (vec![0; 64 << 10], Vec::new());
             while let Ok(read @ 1..) = from_server.read(&mut buffer).await {
                 drop(relay.write_all(&buffer[..read]).await);
-                // The server would ping a silent client, and close it when the ping stays unread.
+                // Keep sending, or the server's HTTP/2 ping timeout closes this connection.
                 calls.push(caller.send_request(head.clone(), true));
                 tokio::time::sleep(Duration::from_millis(500)).await;
             }

@@ -174,7 +174,7 @@ impl Countdown<'_> {
         self.spend(found.map(|(key, _)| passes * key_effort(key)));
     }
 
-    /// Count the range's keys first: short values cost nothing, so they would not end this scan.
+    /// Charges for values. Charge for the keys before, since only that bounds this scan.
     fn values(&mut self, range: &KeyRange, past: Option<u64>, comparisons: usize) {
         let store = self.store;
         let found = range

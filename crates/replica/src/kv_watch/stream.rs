@@ -9,7 +9,7 @@ use super::{KvEvent, KvNotice, WatchKey};
 pub(super) const ANSWERS_MAX: usize = 256;
 /// From this many watches that are behind, a few with many events catch up first.
 const CROWD: usize = 4;
-/// Those are one in this many, so that spreading watches over streams lets few more run at once.
+/// A stream favours one watch per this many that are behind, which limits concurrent catch-ups.
 const BEHIND_PER_FAVOURED: usize = 64;
 /// Favoured watches share the reading and encoding, but each finishes later.
 const FAVOURED_MAX: usize = 4;

@@ -29,7 +29,7 @@ const TTL_SECONDS_MAX: i64 = 9_000_000_000;
 /// takes an apply, which may be slow.
 const ENDING_STEPS_MAX: usize = 1_200;
 const ENDING_STEP: Duration = Duration::from_millis(50);
-/// Refusing a lock's waiter ends its stream, so the stream's other leases get this long to renew.
+/// Delays the error for a lock's waiter. It ends the stream, so other leases must renew first.
 const WAITER_REFUSAL_DELAY: Duration = Duration::from_millis(100);
 /// Attempts to find an id that is free.
 const DRAWS_MAX: usize = 8;
