@@ -138,14 +138,15 @@ fn elect_with_each_mix_of_disks<const N: usize>(slow_ms: u64) {
         let mut cluster = Cluster::with_sync_times(times);
         let term = cluster.highest_term();
         cluster.cut.insert(cluster.leader());
-        cluster.run_with_syncs(10 * slow_ms);
+        cluster.run_with_syncs(1_000.max(10 * times.iter().max().unwrap()));
         let elected = cluster.highest_term();
-        cluster.run_with_syncs(5_000);
-        let is_led = cluster
-            .replicas
-            .values()
-            .any(|it| it.role() == Role::Leader && it.term().0 == elected);
-        if !is_led || elected > term + 4 {
+        let is_led = |cluster: &Cluster| {
+            let mut replicas = cluster.replicas.values();
+            replicas.any(|it| it.role() == Role::Leader && it.term().0 == elected)
+        };
+        let is_in_time = is_led(&cluster) && elected <= term + 4;
+        cluster.run_with_syncs(10_000);
+        if !is_in_time || !is_led(&cluster) || cluster.highest_term() != elected {
             failures.push((times, elected, cluster.highest_term()));
         }
     }
@@ -154,7 +155,7 @@ fn elect_with_each_mix_of_disks<const N: usize>(slow_ms: u64) {
 
 #[test]
 fn slow_disks_elect_a_lasting_leader_within_a_few_terms() {
-    for slow_ms in [200, 800, 1_500] {
+    for slow_ms in [200, 600, 900, 1_500] {
         elect_with_each_mix_of_disks::<3>(slow_ms);
         elect_with_each_mix_of_disks::<5>(slow_ms);
     }
