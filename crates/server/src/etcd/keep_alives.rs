@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures_util::future::Either;
 use futures_util::{FutureExt, Stream, StreamExt, stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use tonic::Status;
 
 use super::errors;
@@ -39,6 +40,9 @@ async fn take_place(assured: Arc<Semaphore>, try_shared: impl Fn() -> Option<Cou
 enum Tried<T, F> {
     Answered(Result<T, Status>),
     Late(i64, Pin<Box<F>>, Place),
+    /// This server lags too much for the lease. The error ends the stream, so it waits until this
+    /// time, while the other leases renew: their client may have no other server.
+    Refused(Status, Instant, Place),
     /// An earlier request for its lease is late, and answers this one too.
     Repeat,
 }
@@ -70,9 +74,11 @@ async fn try_in_order<T, F: Future<Output = Result<T, Status>>>(
         Err(status) => return Tried::Answered(Err(status)),
     };
     let mut pending = Box::pin(answer(id));
-    match tokio::time::timeout(IN_ORDER_TIME, &mut pending).await {
-        // Answer the known leases first: the client may have no other server.
-        Ok(Err(status)) if errors::is_behind(&status) => pending = Box::pin(answer(id)),
+    let deadline = Instant::now() + IN_ORDER_TIME;
+    match timeout_at(deadline, &mut pending).await {
+        Ok(Err(status)) if errors::is_behind(&status) => {
+            return Tried::Refused(status, deadline, place);
+        }
         Ok(answered) => return Tried::Answered(answered),
         Err(_) => {}
     }
@@ -101,12 +107,20 @@ pub(super) fn answer_all<T: Clone, F: Future<Output = Result<T, Status>>>(
     let answers = tried.buffered(TOGETHER).map(move |tried| match tried {
         Tried::Answered(answered) => Either::Left(ready(Some((answered, None)))),
         Tried::Repeat => Either::Left(ready(None)),
+        Tried::Refused(status, at, place) => {
+            let refusal = Box::pin(sleep_until(at)).map(move |()| {
+                drop(place);
+                Some((Err(status), None))
+            });
+            Either::Right(Either::Left(refusal))
+        }
         Tried::Late(id, pending, place) => {
             let repeats = repeats.clone();
-            Either::Right(pending.map(move |answered| {
+            let answer = pending.map(move |answered| {
                 let count = repeats.lock().remove(&id).filter(|it| *it > 0);
                 Some((answered, count.map(|it| (id, it, place))))
-            }))
+            });
+            Either::Right(Either::Right(answer))
         }
     });
     let answers = answers.buffer_unordered(TOGETHER).filter_map(ready);
@@ -140,6 +154,17 @@ mod tests {
         let answers = answer_all(stream::iter((1..=5).map(Ok)), answer, || None);
         let answers: Vec<_> = answers.map(Result::ok).collect().await;
         assert_eq!(answers, [Some(2), Some(3), None]);
+    }
+
+    #[tokio::test]
+    async fn a_lagging_server_renews_the_other_leases_before_it_refuses_one() {
+        let answer = async |id| match id {
+            1 | 3 => Err(errors::behind()),
+            _ => Ok(id),
+        };
+        let answers = answer_all(stream::iter((1..=4).map(Ok)), answer, || None);
+        let answers: Vec<_> = answers.map(Result::ok).collect().await;
+        assert_eq!(answers, [Some(2), Some(4), None]);
     }
 
     #[tokio::test]

@@ -29,8 +29,6 @@ const TTL_SECONDS_MAX: i64 = 9_000_000_000;
 /// takes an apply, which may be slow.
 const ENDING_STEPS_MAX: usize = 1_200;
 const ENDING_STEP: Duration = Duration::from_millis(50);
-/// Delays the error for a lock's waiter. It ends the stream, so other leases must renew first.
-const WAITER_REFUSAL_DELAY: Duration = Duration::from_millis(100);
 /// Attempts to find an id that is free.
 const DRAWS_MAX: usize = 8;
 
@@ -119,7 +117,6 @@ impl Etcd {
                 return Ok(0);
             };
             if super::line::waits_in_vain(&self.api, session.id) {
-                tokio::time::sleep(WAITER_REFUSAL_DELAY).await;
                 return Err(errors::behind());
             }
             if !caller.has_ownerless_leases
