@@ -23,6 +23,9 @@ const START_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A watch begins anew with a snapshot, so it leaves a lagging server only after this long.
 pub(crate) const WATCH_LAG_MAX: Duration = Duration::from_secs(10);
+/// A server is stuck after this many check intervals without catching up. They are counted as they
+/// pass, so a pause of the process counts as only one.
+const STUCK_INTERVALS: u64 = 11;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// Keep-alives and logins are refused after this much lag, or time without a leader. It outlasts a
 /// normal election, and equals the pause of etcd's Go client before it tries another server.
@@ -40,6 +43,8 @@ struct Seen {
     lost_at: Option<Instant>,
     /// Since when a leader is known again.
     found_at: Option<Instant>,
+    /// Check intervals with a leader since this server last caught up.
+    intervals_behind: u64,
     /// The shortest recent round trip to the farthest peer.
     round_trip: Duration,
 }
@@ -129,29 +134,31 @@ impl Contact {
         }
     }
 
-    /// When this server counts as stuck, unless it catches up or loses its leader first.
-    fn stuck_at(&self) -> Option<Instant> {
-        let seen = *self.0.borrow();
-        let since = seen
-            .current_at
-            .max(seen.found_at)
-            .filter(|_| seen.lost_at.is_none())?;
-        Some(since + WATCH_LAG_MAX + CHECK_INTERVAL)
+    fn note_caught_up(&self, as_of: Instant) {
+        self.0.send_if_modified(|it| {
+            it.intervals_behind = 0;
+            // Only the first time is worth waking all streams.
+            it.current_at.replace(as_of).is_none()
+        });
+    }
+
+    fn count_interval(&self) {
+        self.0.send_if_modified(|it| {
+            it.intervals_behind += u64::from(it.lost_at.is_none());
+            it.intervals_behind == STUCK_INTERVALS
+        });
     }
 
     /// Whether this server has a leader but has long been behind it, as when its disk hangs.
     pub(crate) fn is_stuck(&self) -> bool {
-        self.stuck_at().is_some_and(|at| at <= Instant::now())
+        self.0.borrow().intervals_behind >= STUCK_INTERVALS
     }
 
     /// Waits until this server [is stuck](Self::is_stuck).
     pub(crate) async fn stuck(&self) {
+        let mut seen = self.0.subscribe();
         while !self.is_stuck() {
-            sleep_until(
-                self.stuck_at()
-                    .unwrap_or_else(|| Instant::now() + WATCH_LAG_MAX),
-            )
-            .await;
+            seen.changed().await.expect("the sender is borrowed");
         }
     }
 
@@ -201,24 +208,31 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
             if let Ok(index) = api.read_index().await {
                 drop(api.publisher.reached(index, Revision::ZERO).await);
                 api.overdue.forget_applied(&api.publisher.version().state);
-                // Only the first time is worth waking all streams.
-                api.contact
-                    .0
-                    .send_if_modified(|it| it.current_at.replace(began).is_none());
+                api.contact.note_caught_up(began);
                 sleep_until(began + CHECK_INTERVAL).await;
                 continue;
             }
             sleep(RETRY_INTERVAL).await;
         }
     };
-    let _ = tokio::join!(catching_up, follow_leader(&api));
+    let counting = async {
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            api.contact.count_interval();
+        }
+    };
+    tokio::select! {
+        _ = async { tokio::join!(catching_up, follow_leader(&api)) } => {}
+        () = counting => {}
+    }
 }
 
 async fn follow_leader(api: &ApiState) -> Result<Infallible, watch::error::RecvError> {
     let mut role = api.role.clone();
     loop {
         role.wait_for(|it| it.leader.is_none()).await?;
-        (api.contact.0).send_modify(|it| it.lost_at = Some(Instant::now()));
+        let lost_at = Some(Instant::now());
+        (api.contact.0).send_modify(|it| (it.lost_at, it.intervals_behind) = (lost_at, 0));
         role.wait_for(|it| it.leader.is_some()).await?;
         let found_at = Some(Instant::now());
         (api.contact.0).send_modify(|it| (it.lost_at, it.found_at) = (None, found_at));
@@ -238,7 +252,7 @@ mod tests {
                 current_at,
                 lost_at,
                 found_at,
-                round_trip: Duration::ZERO,
+                ..Seen::default()
             };
             Contact(watch::Sender::new(seen)).is_unfit_for_leases()
         };
@@ -248,6 +262,23 @@ mod tests {
         assert!(is_unfit([Some(900), Some(600), Some(9_000)]), "cut off");
         assert!(is_unfit([Some(2_000), None, Some(9_000)]), "it lags");
         assert!(is_unfit([None, None, Some(600)]), "it has restarted");
+    }
+
+    #[test]
+    fn a_server_is_stuck_only_after_it_had_time_to_catch_up() {
+        use futures_util::FutureExt;
+
+        let contact = Contact::default();
+        // As after a pause of the process.
+        contact.note_caught_up(Instant::now() - 2 * WATCH_LAG_MAX);
+        let mut stuck = Box::pin(contact.stuck());
+        for _ in 0..STUCK_INTERVALS {
+            assert_eq!((&mut stuck).now_or_never(), None);
+            contact.count_interval();
+        }
+        assert_eq!(stuck.now_or_never(), Some(()));
+        contact.note_caught_up(Instant::now());
+        assert!(!contact.is_stuck());
     }
 
     #[test]
