@@ -10,7 +10,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{Admission, ORIGIN, Origin};
 
-/// Runs a stream's long read on a blocking thread, once it is admitted as a range read.
+/// Runs a long read on a blocking thread, once it is admitted as a range read.
 pub(crate) async fn read_aside<T: Send + 'static>(
     admission: Arc<Admission>,
     user: Principal,

@@ -2,6 +2,7 @@
 //! damage gives an error, on which clients ask another server.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use quorate_coord::{AuditCommand, Command, State};
 use quorate_record::{Checkpoint, Item, KeyHistory, Subject};
@@ -13,7 +14,8 @@ use quorate_wire::api::{
 };
 
 use super::{ApiState, REACH_TIMEOUT, refusal};
-use crate::record::blocking;
+use crate::admission::ORIGIN;
+use crate::admission::blocking::read_aside;
 
 /// Most pages that are searched for a name in one call, so that each ends soon.
 const PAGES_TOGETHER: usize = 8;
@@ -77,6 +79,19 @@ impl ApiState {
         })
     }
 
+    /// Reads the files on a blocking thread, as one of the user's range reads.
+    async fn read_files<T: Send + 'static>(
+        &self,
+        user: &Principal,
+        reader: &RecordReader,
+        work: impl FnOnce(&RecordReader) -> T + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let (admission, reader) = (Arc::clone(&self.calls.admission), reader.clone());
+        let origin = ORIGIN.try_get().unwrap_or_default();
+        let read = read_aside(admission, user.clone(), origin, move || work(&reader));
+        read.await.map_err(refusal::of)
+    }
+
     pub(super) fn damaged(&self, what: &str) -> ApiError {
         self.record.alarm.notify_one();
         behind(format!(
@@ -108,9 +123,8 @@ impl ApiState {
             self.record.names.borrow().clone(),
             self.record.expired_before(state),
         );
-        let seat = self.admit_list(caller).await?;
-        let read = blocking(&reader, move |reader| {
-            let (_seat, first) = (seat, reader.first_kept(expired));
+        let read = self.read_files(&caller.principal, &reader, move |reader| {
+            let first = reader.first_kept(expired);
             request.from = request.from.max(first);
             let found = find(reader, &names, &request).map_err(|damaged| {
                 match reader.next_readable(damaged) {
@@ -122,7 +136,7 @@ impl ApiState {
             });
             (first, found)
         });
-        let (complete_from, found) = read.await;
+        let (complete_from, found) = read.await?;
         let (items, next) = found.map_err(|what| self.damaged(&what))?;
         Ok(RecordPage {
             items,
@@ -155,17 +169,13 @@ impl ApiState {
                 format!("the audit log has {size} items, so there is no proof for {asked}");
             return Err(ApiError::invalid(message));
         }
-        let seat = self.admit_list(caller).await?;
-        let proof = blocking(&reader, move |it| {
-            let _seat = seat;
-            match request.what {
-                ProvenRecord::Item(number) => it.prove_item(number),
-                ProvenRecord::Continues(before) => it.prove_continuation(before),
-            }
+        let proof = self.read_files(&caller.principal, &reader, move |it| match request.what {
+            ProvenRecord::Item(number) => it.prove_item(number),
+            ProvenRecord::Continues(before) => it.prove_continuation(before),
         });
         Ok(RecordProof {
             hashes: proof
-                .await
+                .await?
                 .ok_or_else(|| self.damaged("its hashes give no proof"))?,
             checkpoint: self.sign_checkpoint(&version.state)?,
         })
@@ -223,14 +233,9 @@ impl ApiState {
         if needed.is_none_or(|it| it > reader.tree.size()) {
             return Ok(None);
         }
-        let admitted = self.calls.admission.admit_read(user).await;
-        let seat = admitted.map_err(refusal::of)?;
-        let hashes = blocking(&reader, move |it| {
-            let _seat = seat;
-            it.tile(level, from, count)
-        });
+        let hashes = self.read_files(user, &reader, move |it| it.tile(level, from, count));
         let hashes = hashes
-            .await
+            .await?
             .ok_or_else(|| self.damaged("the tile is wrong"))?;
         Ok(Some(hashes.iter().flat_map(|hash| hash.0).collect()))
     }
