@@ -8,7 +8,7 @@ use quorate_server::{ConfigError, StartError, StopReason};
 use crate::exit::{Code, Failure};
 
 /// The hint if no server answers.
-pub(crate) const UNREACHABLE: &str = "is a server running there, and does it need https:// and certificates (--cacert, --cert, --key)? Set its address with --endpoints or QUORATE_ENDPOINTS; `quorate dev` starts three servers";
+pub(crate) const UNREACHABLE: &str = "is a server running there, with a leader (`quorate status`)? Does it need https:// and certificates (--cacert, --cert, --key)? Set its address with --endpoints or QUORATE_ENDPOINTS; `quorate dev` starts three servers";
 
 pub(crate) fn code_of(error: &anyhow::Error) -> Code {
     for cause in error.chain() {

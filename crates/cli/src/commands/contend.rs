@@ -355,6 +355,11 @@ impl ContendArgs {
                 return Err(Failure::new(Code::Lost, message).into());
             }
             Ended::Handover | Ended::Revoked | Ended::LeaseRanOut => {
+                if ended == Ended::LeaseRanOut {
+                    crate::output::note(format!(
+                        "note: stopped COMMAND for group `{group}`: its lease was not renewed in time"
+                    ));
+                }
                 // Release even a leadership that is still valid: this tenure gets no second
                 // COMMAND.
                 partings.spawn(async move { leadership.release(None).await });
