@@ -44,7 +44,8 @@ impl<C> Entry<C> {
 
 impl<C: Payload> Entry<C> {
     /// The approximate encoded size, for flow control only.
-    pub(crate) fn size_bytes(&self) -> usize {
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
         const HEADER_BYTES: usize = 16;
         const MEMBER_BYTES: usize = 64;
         HEADER_BYTES

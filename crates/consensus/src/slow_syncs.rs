@@ -1,4 +1,4 @@
-//! Gives elections more time while syncs are slow (docs/internals/storage.md#slow-disks).
+//! Gives elections and transfers more time while syncs are slow (docs/internals/storage.md#slow-disks).
 //!
 //! Timeouts follow heartbeats, which need no disk. But a vote is synced by its candidate and then by
 //! its voter, so on slow disks each candidacy would time out before its votes arrive.
@@ -14,12 +14,16 @@ const SYNCS_PER_ELECTION: u32 = 4;
 /// Caps the sync time, so that a single long stall does not delay elections for long.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 const VOTE_TIME_MAX: Duration = Duration::from_secs(10);
+/// A transfer's target may need two syncs to catch up. A third allows for their variation.
+const COMMITS_PER_TRANSFER_STEP: u32 = 3;
+const COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
 /// An older late vote says nothing about its voter's disk.
 const LATE_VOTE_KEPT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SlowSyncs {
     sync_time: Duration,
+    commit_time: Duration,
     /// When this replica last stood, or granted a vote or pre-vote.
     granted_at: Option<Time>,
     /// When it last granted a vote to another replica.
@@ -59,6 +63,11 @@ impl SlowSyncs {
         SYNCS_PER_ELECTION * self.sync_time.min(SYNC_TIME_MAX)
     }
 
+    /// How long a transfer's target may take to catch up, and again to sync its own vote.
+    pub(crate) fn transfer_step_time(&self) -> Duration {
+        COMMITS_PER_TRANSFER_STEP * self.commit_time.min(COMMIT_TIME_MAX)
+    }
+
     /// Whether the last election may still wait for a disk.
     pub(crate) fn is_electing(&self, now: Time) -> bool {
         self.granted_at
@@ -76,6 +85,11 @@ impl<C: Payload> Consensus<C> {
         self.leader.is_none()
             && (is_recent || is_syncing)
             && self.hard_state.voted_for.is_some_and(|it| it != asker)
+    }
+
+    /// Says how long this leader's commits take, or zero if that is too short to matter.
+    pub fn note_commit_time(&mut self, time: Duration) {
+        self.disk.slow_syncs.commit_time = time;
     }
 
     /// Says how long a sync takes, or zero if that is too short to matter.

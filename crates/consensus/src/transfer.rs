@@ -51,7 +51,7 @@ impl<C: Payload> Consensus<C> {
     /// Hands leadership to `to`, or to the best voter that is nearly caught up. Proposals are
     /// refused until the target takes over, reported by [`Output::RoleChanged`], or until this
     /// replica gives up after a detection timeout and leads on. That time begins once this replica
-    /// is [not busy](Self::note_apply).
+    /// is [not busy](Self::note_apply), and grows with [slow commits](Self::note_commit_time).
     ///
     /// # Errors
     /// [`TransferError`]: nothing was begun; each variant says what to do.
@@ -98,7 +98,7 @@ impl<C: Payload> Consensus<C> {
         };
         leading.transfer = Some(Transfer {
             to,
-            deadline: now + window,
+            deadline: now + window + self.disk.slow_syncs.transfer_step_time(),
             is_told: false,
             quiet_until: now + window / 2,
             began_at: now,
@@ -191,8 +191,9 @@ impl<C: Payload> Consensus<C> {
         if let Some(transfer) = self.leading.as_mut().and_then(|it| it.transfer.as_mut()) {
             if before == Backlog::Busy {
                 let waited = now.since(transfer.began_at);
-                transfer.deadline = now + window + waited.min(TARGET_WAIT_MAX);
-                transfer.quiet_until = now + window / 2;
+                let deadline = now + window + waited.min(TARGET_WAIT_MAX);
+                transfer.deadline = transfer.deadline.max(deadline);
+                transfer.quiet_until = transfer.quiet_until.max(now + window / 2);
             }
             let to = transfer.to;
             self.on_target_matched(now, to, out);
@@ -264,7 +265,10 @@ impl<C: Payload> Consensus<C> {
             && has_all
             && self.applying.backlog == Backlog::None
         {
-            (transfer.is_told, transfer.quiet_until) = (true, now + window / 2);
+            // An entry appended while the target syncs its vote would cost it the election.
+            let voted_at = now + self.disk.slow_syncs.transfer_step_time();
+            (transfer.is_told, transfer.quiet_until) = (true, voted_at.max(now + window / 2));
+            transfer.deadline = transfer.deadline.max(voted_at);
             let term = self.hard_state.term;
             self.send(peer, Message::TimeoutNow { term }, out);
         }

@@ -16,8 +16,11 @@ const SYNC_TIME_KEPT: Duration = Duration::from_secs(10);
 /// A handover stops the service for several of the others' syncs. So a leader first waits for its
 /// own disk for as long as this many commits take.
 const PATIENCE_COMMITS: u32 = 8;
-/// Caps that wait, because a leader with a hung disk keeps its unwritten entries in memory.
 const PATIENCE_MAX: Duration = Duration::from_secs(10);
+/// Unwritten entries stay in memory. With this much, a leader hands over even to slow disks.
+const UNWRITTEN_BYTES_MAX: usize = 32 << 20;
+/// What an entry takes in memory beside its encoded size.
+const ENTRY_BYTES: usize = 512;
 
 /// The writes that the disk has not finished.
 ///
@@ -30,11 +33,14 @@ pub(crate) struct DiskWatch {
     ordered: WriteSeq,
     /// Since when a write has been waiting while none finished.
     owed_since: Option<Time>,
+    /// What was ordered since the last sync ended.
+    unwritten_bytes: usize,
     /// When the last sync ended, and how long it took.
     last_sync: Option<(Time, Duration)>,
     /// At a leader: the entry whose commit is being timed, and since when.
     timed_entry: Option<(LogIndex, Time)>,
-    last_commit_time: Duration,
+    /// When the last timed commit ended, and how long it took.
+    last_commit: (Time, Duration),
     /// At a leader: the replica last offered the leadership, and when it may try again.
     pub(crate) tried: Option<ReplicaId>,
     pub(crate) try_at: Time,
@@ -47,9 +53,10 @@ impl DiskWatch {
             stalled_after,
             ordered: WriteSeq::default(),
             owed_since: None,
+            unwritten_bytes: 0,
             last_sync: None,
             timed_entry: None,
-            last_commit_time: Duration::ZERO,
+            last_commit: (Time::ZERO, Duration::ZERO),
             tried: None,
             try_at: Time::ZERO,
             wait: Duration::ZERO,
@@ -61,8 +68,13 @@ impl DiskWatch {
         self.owed_since.get_or_insert(now);
     }
 
+    pub(crate) fn count_unwritten(&mut self, entry_sizes: impl Iterator<Item = usize>) {
+        self.unwritten_bytes += entry_sizes.map(|it| it + ENTRY_BYTES).sum::<usize>();
+    }
+
     /// Writes up to this one are durable. That is progress, even if others still wait.
     pub(crate) fn persisted(&mut self, through: WriteSeq, now: Time) {
+        self.unwritten_bytes = 0;
         self.last_sync = self.owed_since.map(|since| (now, now.since(since)));
         self.owed_since = (through < self.ordered).then_some(now);
         (self.tried, self.try_at, self.wait) = (None, Time::ZERO, Duration::ZERO);
@@ -97,7 +109,7 @@ impl DiskWatch {
     /// fast the other disks are.
     pub(crate) fn time_commits(&mut self, last: LogIndex, commit: LogIndex, now: Time) {
         if let Some((_, since)) = self.timed_entry.take_if(|(index, _)| *index <= commit) {
-            self.last_commit_time = now.since(since);
+            self.last_commit = (now, now.since(since));
         }
         if last > commit {
             self.timed_entry.get_or_insert((last, now));
@@ -105,17 +117,28 @@ impl DiskWatch {
     }
 
     pub(crate) fn forget_commits(&mut self) {
-        (self.timed_entry, self.last_commit_time) = (None, Duration::ZERO);
+        (self.timed_entry, self.last_commit) = (None, (Time::ZERO, Duration::ZERO));
     }
 
-    /// Whether this leader's disk is so much slower than the others that a handover is worth it.
-    pub(crate) fn is_slower_than_others(&self, now: Time) -> bool {
+    /// The time of the last commit, if that was recent and slow; otherwise zero.
+    pub(crate) fn slow_commit_time(&self, now: Time) -> Duration {
+        match self.last_commit {
+            (at, time) if now.since(at) < SYNC_TIME_KEPT && time >= SLOW_SYNC => time,
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Whether a leader should leave its stalled disk. It can serve without it, while an election
+    /// on slow disks stops reads and keep-alives for seconds.
+    pub(crate) fn is_handover_due(&self, now: Time) -> bool {
         let pending = self
             .timed_entry
             .map_or(Duration::ZERO, |(_, since)| now.since(since));
-        let patience = PATIENCE_MAX.min(PATIENCE_COMMITS * self.last_commit_time.max(pending));
-        self.owed_since
-            .is_some_and(|since| now.since(since) >= patience)
+        let commit_time = self.last_commit.1.max(pending);
+        let patience = PATIENCE_MAX.min(PATIENCE_COMMITS * commit_time);
+        let is_quick = commit_time < self.stalled_after / 2;
+        (is_quick || self.unwritten_bytes >= UNWRITTEN_BYTES_MAX)
+            && self.owed_since.is_some_and(|it| now.since(it) >= patience)
     }
 
     /// When a leader has to check: the disk becomes stalled, or another attempt is due.
@@ -178,6 +201,17 @@ mod tests {
             Some(at(5_000)),
             "a pause ends no stall"
         );
+    }
+
+    #[test]
+    fn only_unwritten_entries_force_a_handover_to_slow_disks() {
+        let mut disk = watch();
+        disk.ordered(WriteSeq(1), at(0));
+        disk.time_commits(LogIndex(1), LogIndex(0), at(0));
+        disk.time_commits(LogIndex(1), LogIndex(1), at(500));
+        assert!(!disk.is_handover_due(at(60_000)));
+        disk.count_unwritten(std::iter::once(UNWRITTEN_BYTES_MAX));
+        assert!(disk.is_handover_due(at(60_000)));
     }
 
     #[test]

@@ -129,6 +129,7 @@ impl Replica {
         let is_stalled = self.disk.stalled_since(now).is_some();
         self.consensus.note_disk(is_stalled);
         self.consensus.note_sync_time(self.disk.slow_sync_time(now));
+        (self.consensus).note_commit_time(self.disk.slow_commit_time(now));
         self.applied.effort_left = self.config.apply_effort_max;
         self.ballots.asked_by = None;
         self.open_ballots();
@@ -262,6 +263,12 @@ impl Replica {
         match order {
             Order::Persist(write) => {
                 self.disk.ordered(write.seq, now);
+                (self.disk).count_unwritten(
+                    write
+                        .entries
+                        .iter()
+                        .map(quorate_consensus::Entry::size_bytes),
+                );
                 out.push(Output::Persist(write));
             }
             Order::Send { to, mut message } => {
@@ -652,7 +659,7 @@ impl Replica {
         if self.lead.is_none() || now < self.disk.try_at {
             return;
         }
-        if !self.disk.is_slower_than_others(now) {
+        if !self.disk.is_handover_due(now) {
             return self.disk.found_nobody(now);
         }
         let tried = self.disk.tried;

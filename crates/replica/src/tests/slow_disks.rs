@@ -58,12 +58,20 @@ impl Cluster {
         }
     }
 
-    fn write(&mut self, id: u128) {
+    fn write(&mut self, at: ReplicaId) {
         let groups = vec![(GroupName::new("g").unwrap(), GroupSpec::default())];
         self.call(
-            self.leader(),
-            proposal(id, Command::CreateGroups { groups }),
+            at,
+            proposal(self.calls.into(), Command::CreateGroups { groups }),
         );
+    }
+
+    /// Runs with 20 writes at even intervals. More would need snapshots to be sent.
+    fn run_with_writes(&mut self, at: ReplicaId, time_ms: u64) {
+        for _ in 0..20 {
+            self.write(at);
+            self.run_with_syncs(time_ms / 20);
+        }
     }
 
     fn highest_term(&self) -> u64 {
@@ -77,8 +85,8 @@ fn a_leader_stays_if_all_disks_are_slow() {
         let mut cluster = Cluster::with_sync_times(times);
         let (leader, term) = (cluster.leader(), cluster.highest_term());
         let commit = cluster.replicas[&leader].commit();
-        for id in 1..=5 {
-            cluster.write(id);
+        for _ in 0..5 {
+            cluster.write(leader);
             cluster.run_with_syncs(2 * times[0]);
         }
         assert_eq!(cluster.highest_term(), term, "{times:?}");
@@ -87,25 +95,34 @@ fn a_leader_stays_if_all_disks_are_slow() {
 }
 
 #[test]
-fn a_leader_with_a_hung_disk_hands_over_to_slow_ones() {
-    for (others, within_ms) in [(5, 1_000), (300, 6_000), (2_000, 30_000)] {
+fn a_leader_with_a_hung_disk_hands_over_once_the_others_are_fast() {
+    for others in [300, 2_000] {
         let mut cluster = Cluster::with_sync_times([3_600_000, others, others]);
-        let leader = cluster.leader();
-        cluster.write(1);
-        cluster.run_with_syncs(within_ms);
+        let (leader, term) = (cluster.leader(), cluster.highest_term());
+        cluster.run_with_writes(leader, 30_000);
+        assert_eq!(cluster.highest_term(), term, "{others}");
+        // The leader's sync is under way, and stays hung.
+        for disk in cluster.slow_disks.values_mut() {
+            disk.sync_time = ms(5);
+        }
+        cluster.run_with_writes(leader, others + 1_000);
         assert_ne!(cluster.leader(), leader, "{others}");
     }
 }
 
 #[test]
-fn slow_disks_accept_an_ordered_handover() {
-    let mut cluster = Cluster::with_sync_times([300; 3]);
-    let leader = cluster.leader();
-    cluster.write(1);
-    cluster.run_with_syncs(1_000);
-    cluster.step(leader, Input::HandOver);
-    cluster.run_with_syncs(3_000);
-    assert_ne!(cluster.leader(), leader);
+fn slow_disks_accept_an_ordered_handover_in_one_term_despite_writes() {
+    for others in [100, 300, 500, 1_500] {
+        for own in [5, others, 3_600_000] {
+            let mut cluster = Cluster::with_sync_times([own, others, others]);
+            let (leader, term) = (cluster.leader(), cluster.highest_term());
+            cluster.run_with_writes(leader, 3 * others + 200);
+            cluster.step(leader, Input::HandOver);
+            cluster.run_with_writes(leader, 8 * others);
+            assert_eq!(cluster.highest_term(), term + 1, "{own} {others}");
+            assert_ne!(cluster.leader(), leader, "{own} {others}");
+        }
+    }
 }
 
 #[test]
