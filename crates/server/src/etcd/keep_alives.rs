@@ -42,7 +42,7 @@ enum Tried<T, F> {
     Late(i64, Pin<Box<F>>, Place),
     /// This server lags too much for the lease. The error ends the stream, so it waits until this
     /// time, while the other leases renew: their client may have no other server.
-    Refused(Status, Instant, Place),
+    Refused(Status, Instant),
     /// An earlier request for its lease is late, and answers this one too.
     Repeat,
 }
@@ -77,7 +77,7 @@ async fn try_in_order<T, F: Future<Output = Result<T, Status>>>(
     let deadline = Instant::now() + IN_ORDER_TIME;
     match timeout_at(deadline, &mut pending).await {
         Ok(Err(status)) if errors::is_behind(&status) => {
-            return Tried::Refused(status, deadline, place);
+            return Tried::Refused(status, deadline);
         }
         Ok(answered) => return Tried::Answered(answered),
         Err(_) => {}
@@ -103,15 +103,16 @@ pub(super) fn answer_all<T: Clone, F: Future<Output = Result<T, Status>>>(
         let (answer, repeats) = (answer.clone(), repeats.clone());
         move |id| try_in_order(id, answer.clone(), repeats.clone())
     });
+    let mut is_ending = false;
     // Each answer, and the lease and count of the repeats that have come meanwhile.
     let answers = tried.buffered(TOGETHER).map(move |tried| match tried {
         Tried::Answered(answered) => Either::Left(ready(Some((answered, None)))),
         Tried::Repeat => Either::Left(ready(None)),
-        Tried::Refused(status, at, place) => {
-            let refusal = Box::pin(sleep_until(at)).map(move |()| {
-                drop(place);
-                Some((Err(status), None))
-            });
+        // Only the first refusal is sent. Further ones would take the places of renewals.
+        Tried::Refused(..) if is_ending => Either::Left(ready(None)),
+        Tried::Refused(status, at) => {
+            is_ending = true;
+            let refusal = Box::pin(sleep_until(at)).map(|()| Some((Err(status), None)));
             Either::Right(Either::Left(refusal))
         }
         Tried::Late(id, pending, place) => {
@@ -159,12 +160,13 @@ mod tests {
     #[tokio::test]
     async fn a_lagging_server_renews_the_other_leases_before_it_refuses_one() {
         let answer = async |id| match id {
-            1 | 3 => Err(errors::behind()),
+            1 => Err(errors::behind()),
             _ => Ok(id),
         };
-        let answers = answer_all(stream::iter((1..=4).map(Ok)), answer, || None);
+        let ids = std::iter::repeat_n(1, TOGETHER + 1).chain([2, 1, 3]);
+        let answers = answer_all(stream::iter(ids.map(Ok)), answer, || None);
         let answers: Vec<_> = answers.map(Result::ok).collect().await;
-        assert_eq!(answers, [Some(2), Some(4), None]);
+        assert_eq!(answers, [Some(2), Some(3), None]);
     }
 
     #[tokio::test]
