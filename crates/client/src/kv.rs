@@ -295,7 +295,7 @@ impl Kv {
         let answer = self
             .write(&format!("grant lease {id:x}"), |channel, meta| {
                 let request = meta.request(request);
-                async move { LeaseClient::new(channel).lease_grant(request).await }
+                async move { lease_client(channel).lease_grant(request).await }
             })
             .await?;
         Ok((answer.id, answer.ttl))
@@ -310,7 +310,7 @@ impl Kv {
         let answer = self
             .write(&format!("revoke lease {id:x}"), |channel, meta| {
                 let request = meta.request(request);
-                async move { LeaseClient::new(channel).lease_revoke(request).await }
+                async move { lease_client(channel).lease_revoke(request).await }
             })
             .await?;
         Ok(revision_of(answer.header.as_ref()))
@@ -327,7 +327,7 @@ impl Kv {
                 let once = tokio_stream::once(etcdserverpb::LeaseKeepAliveRequest { id });
                 let request = meta.request(once);
                 async move {
-                    let mut answers = LeaseClient::new(channel)
+                    let mut answers = lease_client(channel)
                         .lease_keep_alive(request)
                         .await?
                         .into_inner();
@@ -352,7 +352,7 @@ impl Kv {
         let request = etcdserverpb::LeaseTimeToLiveRequest { id, keys };
         self.read(&format!("read lease {id:x}"), 0, |channel, meta| {
             let request = meta.request(request);
-            async move { LeaseClient::new(channel).lease_time_to_live(request).await }
+            async move { lease_client(channel).lease_time_to_live(request).await }
         })
         .await
     }
@@ -366,11 +366,7 @@ impl Kv {
         let answer = self
             .read("list leases", 0, |channel, meta| {
                 let request = meta.request(request);
-                async move {
-                    let mut client =
-                        LeaseClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
-                    client.lease_leases(request).await
-                }
+                async move { lease_client(channel).lease_leases(request).await }
             })
             .await?;
         Ok(answer.leases.into_iter().map(|lease| lease.id).collect())
@@ -423,6 +419,10 @@ impl Kv {
         })
         .await
     }
+}
+
+fn lease_client(channel: tonic::transport::Channel) -> LeaseClient<tonic::transport::Channel> {
+    LeaseClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX)
 }
 
 fn kv_client(channel: tonic::transport::Channel) -> KvClient<tonic::transport::Channel> {
