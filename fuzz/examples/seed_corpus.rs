@@ -140,6 +140,7 @@ fn audit_items(seeds: &Seeds) {
         let Event::Recorded { item, .. } = event else {
             continue;
         };
+        let item = item.encode();
         let changes = Item::decode(&item).expect("our item decodes").changes;
         if changes
             .iter()

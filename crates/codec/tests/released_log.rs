@@ -102,7 +102,7 @@ impl Texts {
             let Event::Recorded { item, .. } = event else {
                 continue;
             };
-            for change in Item::decode(item).unwrap().changes {
+            for change in Item::decode(&item.encode()).unwrap().changes {
                 if let Change::Ordered { what, .. } | Change::Step { what, .. } = change {
                     self.add(state, "audit", &what);
                 }

@@ -6,6 +6,7 @@
 pub(crate) mod command;
 mod describe;
 pub(crate) mod details;
+pub(crate) mod item;
 mod subjects;
 
 use std::collections::BTreeSet;
@@ -21,6 +22,7 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
+use self::item::{ChangedKey, RecordedItem};
 use crate::access::SERVERS;
 use crate::access::approvals::{AskedChange, Decision, WaitingChange};
 use crate::access::effects::reporting_session;
@@ -125,7 +127,7 @@ pub(crate) struct Notes {
 struct Noted {
     changes: Vec<Change>,
     moves: Vec<Move>,
-    keys: Vec<Change>,
+    keys: Vec<ChangedKey>,
 }
 
 impl Notes {
@@ -352,11 +354,12 @@ impl State {
             on: vec![Subject::Servers],
             approvals: None,
         };
-        self.seal_item(servers(), TraceId::default(), vec![change])
+        self.seal_item(servers(), TraceId::default(), vec![change], Vec::new())
+            .encode()
     }
 
     /// The changes of keys that are recorded, since a revision of the key space.
-    fn changed_keys(&self, since: u64) -> Vec<Change> {
+    fn changed_keys(&self, since: u64) -> Vec<ChangedKey> {
         let prefixes = &self.record.prefixes;
         if prefixes.is_empty() || self.kv.revision() == since {
             return Vec::new();
@@ -367,8 +370,8 @@ impl State {
             prefixes.any(|prefix| key.starts_with(prefix.as_bytes()))
         };
         let changed = self.kv.changes(since + 1).filter(is_marked);
-        let change = |change: &KvChange| Change::Key {
-            key: change.key().as_bytes().to_vec(),
+        let change = |change: &KvChange| ChangedKey {
+            key: change.key().clone(),
             is_deleted: matches!(change, KvChange::Delete { .. }),
         };
         changed.map(change).collect()
@@ -423,7 +426,8 @@ impl State {
         }
         if self.has_planners() {
             // The keys of groups follow elections, which the command's user may not have ordered.
-            let is_of_group = |it: &mut Change| matches!(it, Change::Key { key, .. } if key.starts_with(GROUP_KEYS_PREFIX.as_bytes()));
+            let is_of_group =
+                |it: &mut ChangedKey| it.key.starts_with(GROUP_KEYS_PREFIX.as_bytes());
             unordered.keys = found.keys.extract_if(.., is_of_group).collect();
         }
         let is_own_key = !self.has_planners()
@@ -436,9 +440,9 @@ impl State {
             // The user has changed the keys, and not what else happened, such as the end of a step.
             unordered.changes = std::mem::take(&mut found.changes);
         }
-        let mut by = match found.changes.first().or(found.keys.first()) {
+        let mut by = match found.changes.first() {
             Some(Change::Ordered { .. }) => self.user_of(envelope),
-            Some(Change::Key { .. }) if is_own_key => self.user_of(envelope),
+            None if is_own_key && !found.keys.is_empty() => self.user_of(envelope),
             // Nobody ordered the others: a session expired, say.
             _ => {
                 found.moves.append(&mut unordered.moves);
@@ -456,7 +460,7 @@ impl State {
         {
             let approver = std::mem::replace(&mut by, approvals.asked_by.clone());
             let decision = vec![found.changes.remove(0)];
-            self.add_item(approver, envelope.trace, decision, cx.events);
+            self.add_item(approver, envelope.trace, decision, Vec::new(), cx.events);
         }
         self.add_items(&by, envelope.trace, found, cx.events);
         self.add_items(&servers(), TraceId::default(), unordered, cx.events);
@@ -529,10 +533,7 @@ impl State {
                 }),
                 false => std::mem::take(&mut changes),
             };
-            item.extend(take_some(&mut keys, &mut bytes, |change| match change {
-                Change::Key { key, .. } => key.len(),
-                _ => 0,
-            }));
+            let some_keys = take_some(&mut keys, &mut bytes, |it| it.key.len());
             if !self.has_planners() {
                 bytes = 0; // level 2 gives keys and tenures the whole limit each
             }
@@ -540,7 +541,7 @@ impl State {
             if !some.is_empty() {
                 item.push(Change::Tenures(Moves::pack(some, self.revision)));
             }
-            self.add_item(by.clone(), trace, item, events);
+            self.add_item(by.clone(), trace, item, some_keys, events);
         }
     }
 
@@ -555,7 +556,7 @@ impl State {
         self.note_applied(index, term);
         if self.record.is_on {
             let changes = vec![Change::Members(members.into())];
-            self.add_item(servers(), TraceId::default(), changes, events);
+            self.add_item(servers(), TraceId::default(), changes, Vec::new(), events);
         }
     }
 
@@ -574,6 +575,7 @@ impl State {
         by: Principal,
         trace: TraceId,
         mut changes: Vec<Change>,
+        keys: Vec<ChangedKey>,
         events: &mut Vec<Event>,
     ) {
         for change in &mut changes {
@@ -585,13 +587,19 @@ impl State {
             }
         }
         let number = self.record.tree.size();
-        let item = self.seal_item(by, trace, changes).into();
+        let item = self.seal_item(by, trace, changes, keys).into();
         events.push(Event::Recorded { number, item });
     }
 
-    /// Adds an item to the tree, and returns its bytes.
-    fn seal_item(&mut self, by: Principal, trace: TraceId, changes: Vec<Change>) -> Vec<u8> {
-        let item = Item {
+    /// Adds an item to the tree.
+    fn seal_item(
+        &mut self,
+        by: Principal,
+        trace: TraceId,
+        changes: Vec<Change>,
+        keys: Vec<ChangedKey>,
+    ) -> RecordedItem {
+        let without_keys = Item {
             index: self.applied_index,
             term: self.applied_term,
             revision: self.revision,
@@ -600,9 +608,11 @@ impl State {
             trace,
             changes,
         };
-        let bytes = item.encode();
-        Arc::make_mut(&mut self.record).tree.add(hash_of(&bytes));
-        bytes
+        let item = RecordedItem { without_keys, keys };
+        Arc::make_mut(&mut self.record)
+            .tree
+            .add(hash_of(&item.encode()));
+        item
     }
 }
 
@@ -613,8 +623,7 @@ fn take_some<T>(all: &mut Vec<T>, bytes: &mut usize, name_bytes: impl Fn(&T) -> 
         *bytes <= NAME_BYTES_TOGETHER
     };
     let count = all.iter().take_while(|one| fits(one)).count().max(1);
-    let rest = all.split_off(count.min(all.len()));
-    std::mem::replace(all, rest)
+    all.drain(..count.min(all.len())).collect()
 }
 
 /// Who decides what nobody ordered.

@@ -136,8 +136,8 @@ pub enum Event {
     Recorded {
         /// Its place in the record, from 0.
         number: u64,
-        /// The encoded item.
-        item: Arc<[u8]>,
+        /// The item.
+        item: Arc<crate::RecordedItem>,
     },
     /// An order about a shard, numbered with the session's other directives.
     ReplicaDirective {

@@ -34,6 +34,7 @@ pub use access::approvals::{
 pub use access::owners::NameCommand;
 pub use access::{ANONYMOUS, AccessChange, SERVERS};
 pub use audit::command::AuditCommand;
+pub use audit::item::RecordedItem;
 pub use command::validate::{DEADLINE_MS_MAX, PREFER_MAX};
 pub use command::{AlarmAction, AlarmKind, Command, Envelope, RequestKey};
 pub use divergences::DivergenceCommand;

@@ -79,10 +79,16 @@ pub enum Change {
     /// A key whose changes are recorded was put or deleted.
     Key {
         /// The key.
+        #[serde(serialize_with = "serialize_bytes")]
         key: Vec<u8>,
         /// Whether it is gone.
         is_deleted: bool,
     },
+}
+
+/// Gives the same bytes as serde's default, which writes them one by one.
+fn serialize_bytes<S: serde::Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_bytes(bytes)
 }
 
 /// What people ask the record about.

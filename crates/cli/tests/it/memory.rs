@@ -635,3 +635,36 @@ async fn small_unread_messages_count_too() {
     }
     limited.assert_well().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_recorded_keys_does_not_copy_all_their_names_at_once() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    let (cluster, kv) = (&limited.cluster, limited.client.kv());
+    let (lease, _) = kv.grant_lease(0, 3_600).await.unwrap();
+    for n in 0..LIMIT_MIB {
+        let key = format!("k/{n}{}", "x".repeat(VALUE_BYTES));
+        let put = pb::PutRequest {
+            lease,
+            ..put(&key, 0)
+        };
+        if limited.is_refused("etcdserverpb.KV/Put", put).await {
+            break;
+        }
+        // Also beyond gRPC's default limit for an answer.
+        if n == 4 {
+            let left = kv.lease_time_to_live(lease, true).await.unwrap();
+            assert_eq!(left.keys.len(), 5);
+        }
+    }
+    cluster.run(&["audit", "on"]).ok();
+    cluster.run(&["audit", "record-keys", "k/"]).ok();
+    // It may time out on a slow machine.
+    drop(kv.revoke_lease(lease).await);
+    let deadline = std::time::Instant::now() + Duration::from_secs(120);
+    while !kv.leases().await.is_ok_and(|it| it.is_empty()) {
+        assert!(std::time::Instant::now() < deadline, "the lease is left");
+    }
+    limited.assert_within_limit();
+}

@@ -176,7 +176,7 @@ fn the_record_tells_who_approved_a_change_and_who_overrode_it() {
     world.change("ada", record).unwrap();
     let recorded = |world: &World| {
         let item = world.events.iter().find_map(|event| match event {
-            Event::Recorded { item, .. } => Some(Item::decode(item).unwrap()),
+            Event::Recorded { item, .. } => Some(Item::decode(&item.encode()).unwrap()),
             _ => None,
         });
         let item = item.expect("it is recorded");

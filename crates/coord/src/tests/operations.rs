@@ -262,7 +262,7 @@ fn the_audit_log_calls_a_step_done_only_once_its_node_is_back() {
             events.extend(world.events.clone());
         }
         let changes = events.iter().flat_map(|event| match event {
-            crate::Event::Recorded { item, .. } => Item::decode(item).unwrap().changes,
+            crate::Event::Recorded { item, .. } => Item::decode(&item.encode()).unwrap().changes,
             _ => Vec::new(),
         });
         let ends = changes.filter_map(|change| match change {
@@ -327,7 +327,9 @@ fn a_key_that_ends_with_an_agents_lease_is_deleted_by_its_user_although_a_step_i
     let revoke = Command::RevokeLease { caller: None, id };
     store.world.by("tester", revoke).unwrap();
     let users = store.world.events.iter().filter_map(|event| match event {
-        crate::Event::Recorded { item, .. } => Some(quorate_record::Item::decode(item).unwrap().by),
+        crate::Event::Recorded { item, .. } => {
+            Some(quorate_record::Item::decode(&item.encode()).unwrap().by)
+        }
         _ => None,
     });
     assert_eq!(

@@ -24,7 +24,7 @@ fn recorded() -> World {
 /// The items that the last command made.
 fn items(world: &World) -> Vec<Item> {
     let items = world.events.iter().filter_map(|event| match event {
-        Event::Recorded { item, .. } => Some(Item::decode(item).unwrap()),
+        Event::Recorded { item, .. } => Some(Item::decode(&item.encode()).unwrap()),
         _ => None,
     });
     items.collect()

@@ -137,7 +137,7 @@ impl Rescued {
             let events = catch_unwind(AssertUnwindSafe(|| apply(entry, &mut meta, &mut state)))
                 .map_err(|_| BootError::ApplyPanicked(EntryLabel::of(entry)))?;
             items.extend(events.into_iter().filter_map(|event| match event {
-                Event::Recorded { item, .. } => Some(item.to_vec()),
+                Event::Recorded { item, .. } => Some(item.encode()),
                 _ => None,
             }));
         }

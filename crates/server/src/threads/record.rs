@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::JoinHandle;
 
-use quorate_coord::{Event, State};
+use quorate_coord::{Event, RecordedItem, State};
 use quorate_replica::Published;
 use quorate_storage::{RecordFiles, RecordFolder, StorageError};
 use tokio::sync::{oneshot, watch};
@@ -13,7 +13,7 @@ use tokio::sync::{oneshot, watch};
 use crate::stop::{Stop, StopReason};
 
 enum Work {
-    Add(u64, Arc<[u8]>),
+    Add(u64, Arc<RecordedItem>),
     /// Another server's snapshot replaced the state, which has so many items.
     Skip(u64),
     /// Begin a new file, and then drop the sender.
@@ -63,7 +63,7 @@ fn run(
     written.send_replace(files.next());
     while let Ok(next) = work.recv() {
         match next {
-            Work::Add(number, item) => files.append(number, &item)?,
+            Work::Add(number, item) => files.append(number, &item.encode())?,
             Work::Skip(size) => files.skip_to(size),
             Work::BeginFile(_done) => {
                 files.sync()?;

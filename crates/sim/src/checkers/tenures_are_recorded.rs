@@ -48,6 +48,7 @@ impl Recorded {
             if *number != self.tree.size() {
                 return broken(format!("item {number} follows {}", self.tree.size()));
             }
+            let item = &item.encode();
             self.tree.add(hash_of(item));
             let Ok(item) = Item::decode(item) else {
                 return broken(format!("item {number} cannot be read"));
@@ -103,7 +104,8 @@ mod tests {
 
     #[test]
     fn an_item_that_the_tree_does_not_have_is_reported() {
-        let item: std::sync::Arc<[u8]> = [1, 2].into();
+        let bytes = State::new().record_restore(State::new().record_tree());
+        let item = std::sync::Arc::new(Item::decode(&bytes).unwrap().into());
         let entry = AppliedEntry {
             index: LogIndex(1),
             term: Term(1),
