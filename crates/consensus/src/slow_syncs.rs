@@ -16,7 +16,7 @@ const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 const VOTE_TIME_MAX: Duration = Duration::from_secs(10);
 /// A transfer's target may need two syncs to catch up. A third allows for their variation.
 const COMMITS_PER_TRANSFER_STEP: u32 = 3;
-const COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
+const TRANSFER_STEP_MAX: Duration = Duration::from_secs(5);
 /// An older late vote says nothing about its voter's disk.
 const LATE_VOTE_KEPT: Duration = Duration::from_secs(10);
 
@@ -65,7 +65,7 @@ impl SlowSyncs {
 
     /// How long a transfer's target may take to catch up, and again to sync its own vote.
     pub(crate) fn transfer_step_time(&self) -> Duration {
-        COMMITS_PER_TRANSFER_STEP * self.commit_time.min(COMMIT_TIME_MAX)
+        TRANSFER_STEP_MAX.min(COMMITS_PER_TRANSFER_STEP * self.commit_time)
     }
 
     /// Whether the last election may still wait for a disk.

@@ -96,11 +96,12 @@ impl<C: Payload> Consensus<C> {
             Some(to) => to,
             None => best.ok_or(TransferError::NoTarget)?,
         };
+        let caught_up_at = now + self.disk.slow_syncs.transfer_step_time();
         leading.transfer = Some(Transfer {
             to,
-            deadline: now + window + self.disk.slow_syncs.transfer_step_time(),
+            deadline: caught_up_at + window,
             is_told: false,
-            quiet_until: now + window / 2,
+            quiet_until: caught_up_at.max(now + window / 2),
             began_at: now,
         });
         self.on_target_matched(now, to, out);

@@ -41,6 +41,7 @@ pub(crate) struct DiskWatch {
     timed_entry: Option<(LogIndex, Time)>,
     /// When the last timed commit ended, and how long it took.
     last_commit: (Time, Duration),
+    previous_commit_time: Duration,
     /// At a leader: the replica last offered the leadership, and when it may try again.
     pub(crate) tried: Option<ReplicaId>,
     pub(crate) try_at: Time,
@@ -57,6 +58,7 @@ impl DiskWatch {
             last_sync: None,
             timed_entry: None,
             last_commit: (Time::ZERO, Duration::ZERO),
+            previous_commit_time: Duration::ZERO,
             tried: None,
             try_at: Time::ZERO,
             wait: Duration::ZERO,
@@ -109,6 +111,7 @@ impl DiskWatch {
     /// fast the other disks are.
     pub(crate) fn time_commits(&mut self, last: LogIndex, commit: LogIndex, now: Time) {
         if let Some((_, since)) = self.timed_entry.take_if(|(index, _)| *index <= commit) {
+            self.previous_commit_time = self.last_commit.1;
             self.last_commit = (now, now.since(since));
         }
         if last > commit {
@@ -120,10 +123,12 @@ impl DiskWatch {
         (self.timed_entry, self.last_commit) = (None, (Time::ZERO, Duration::ZERO));
     }
 
-    /// The time of the last commit, if that was recent and slow; otherwise zero.
+    /// The shorter time of the last two commits, if recent and slow; otherwise zero. One slow commit
+    /// may have been a pause that is over.
     pub(crate) fn slow_commit_time(&self, now: Time) -> Duration {
-        match self.last_commit {
-            (at, time) if now.since(at) < SYNC_TIME_KEPT && time >= SLOW_SYNC => time,
+        let (at, last) = self.last_commit;
+        match last.min(self.previous_commit_time) {
+            time if now.since(at) < SYNC_TIME_KEPT && time >= SLOW_SYNC => time,
             _ => Duration::ZERO,
         }
     }
@@ -212,6 +217,17 @@ mod tests {
         assert!(!disk.is_handover_due(at(60_000)));
         disk.count_unwritten(std::iter::once(UNWRITTEN_BYTES_MAX));
         assert!(disk.is_handover_due(at(60_000)));
+    }
+
+    #[test]
+    fn commits_count_as_slow_from_the_second_one_and_not_for_long() {
+        let mut disk = watch();
+        disk.time_commits(LogIndex(1), LogIndex(0), at(0));
+        disk.time_commits(LogIndex(2), LogIndex(1), at(3_000));
+        assert_eq!(disk.slow_commit_time(at(3_000)), Duration::ZERO);
+        disk.time_commits(LogIndex(2), LogIndex(2), at(4_000));
+        let seconds_at = |ms| disk.slow_commit_time(at(ms)).as_secs();
+        assert_eq!([4_000, 14_000].map(seconds_at), [1, 0]);
     }
 
     #[test]

@@ -17,14 +17,18 @@ impl Cluster {
     fn with_sync_times<const N: usize>(times_ms: [u64; N]) -> Self {
         let mut cluster = Self::of(N as _);
         cluster.run(ms(1_000));
-        let mut ids = Vec::from_iter(cluster.replicas.keys().copied());
-        ids.sort_by_key(|it| *it != cluster.leader());
+        cluster.set_sync_times(times_ms);
+        cluster
+    }
+
+    fn set_sync_times<const N: usize>(&mut self, times_ms: [u64; N]) {
+        let mut ids = Vec::from_iter(self.replicas.keys().copied());
+        ids.sort_by_key(|it| *it != self.leader());
         let disks = times_ms.map(|it| SlowDisk {
             sync_time: ms(it),
             ..SlowDisk::default()
         });
-        cluster.slow_disks = ids.into_iter().zip(disks).collect();
-        cluster
+        self.slow_disks = ids.into_iter().zip(disks).collect();
     }
 
     fn sync(&mut self, id: ReplicaId) {
@@ -123,6 +127,25 @@ fn slow_disks_accept_an_ordered_handover_in_one_term_despite_writes() {
             assert_ne!(cluster.leader(), leader, "{own} {others}");
         }
     }
+}
+
+#[test]
+fn keep_alives_of_marked_sessions_do_not_defeat_a_handover_on_slow_disks() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let sessions =
+        Vec::from_iter((0..15).map(|it| cluster.open_for(&format!("n{it}"), ms(60_000))));
+    cluster.run(ms(6_000));
+    cluster.set_sync_times([500; 3]);
+    let (leader, term) = (cluster.leader(), cluster.highest_term());
+    cluster.run_with_writes(leader, 1_700);
+    cluster.step(leader, Input::HandOver);
+    for session in sessions {
+        cluster.call(leader, Request::KeepAlive { session, seq: 1 });
+        cluster.run_with_syncs(200);
+    }
+    assert_eq!(cluster.highest_term(), term + 1);
+    assert_ne!(cluster.leader(), leader);
 }
 
 #[test]
