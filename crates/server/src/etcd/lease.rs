@@ -106,8 +106,12 @@ impl Etcd {
             contact.check(limit).is_err()
         };
         let call = self.api.calls.call(Call::KeepAlive { session, seq: 0 });
-        // Not "no leader", on which the Go client may give its leases up.
-        (self.api.contact.unless(is_cut_off, call).await).unwrap_or(Answer::Unknown)
+        match self.api.contact.unless(is_cut_off, call).await {
+            // Not "no leader", on which the Go client may give its leases up. A follower also says
+            // that when its leader answers late.
+            None | Some(Answer::Refused(Refusal::NoLeader)) => Answer::Unknown,
+            Some(answer) => answer,
+        }
     }
 
     /// Keeps a lease alive and returns its TTL; 0 if there is no such lease.
