@@ -1,5 +1,6 @@
 //! The command line: global flags, subcommands, and an environment variable for every flag.
 
+use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -103,6 +104,13 @@ pub(crate) struct Careful {
     /// Do not ask for confirmation. Without a terminal on standard input, commands never ask.
     #[arg(short, long)]
     pub(crate) yes: bool,
+}
+
+impl Careful {
+    /// Whether the user is asked for confirmation.
+    pub(crate) fn asks(self) -> bool {
+        !self.yes && std::io::stdin().is_terminal()
+    }
 }
 
 #[derive(Debug, Subcommand)]

@@ -1,6 +1,6 @@
 //! What commands share: the connection, the output format, and confirmations.
 
-use std::io::{IsTerminal, Write};
+use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -153,7 +153,7 @@ impl Context {
 
     /// Asks for confirmation, if standard input is a terminal.
     pub(crate) async fn confirm(&self, careful: Careful, question: &str) -> anyhow::Result<()> {
-        if careful.yes || !std::io::stdin().is_terminal() {
+        if !careful.asks() {
             return Ok(());
         }
         eprint!("{} [y/N] ", quorate_text::printable(question));

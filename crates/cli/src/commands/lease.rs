@@ -155,7 +155,9 @@ async fn grant(context: &Context, kv: &Kv, ttl: Duration, id: i64) -> anyhow::Re
 }
 
 async fn revoke(context: &Context, kv: &Kv, lease: i64, careful: Careful) -> anyhow::Result<u8> {
-    let found = kv.lease_time_to_live(lease, true).await?;
+    // A server that is short of memory refuses to list many keys, but still revokes.
+    let shows_count = careful.dry_run || careful.asks();
+    let found = kv.lease_time_to_live(lease, shows_count).await?;
     if found.ttl < 0 {
         return Err(gone(lease));
     }
