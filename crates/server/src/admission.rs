@@ -394,6 +394,12 @@ impl Admission {
         self.memory.is_at_limit_with(0)
     }
 
+    /// For a backup that begins: returns a check of whether it must end for lack of memory.
+    pub(crate) fn backup_check(self: Arc<Self>) -> impl Fn() -> bool {
+        let began = self.memory.pressure();
+        move || self.memory.pressure().ends_backup(began)
+    }
+
     /// Whether clients have much left to read.
     pub(crate) fn has_backlog(&self) -> bool {
         self.memory.unsent() >= UNSENT_BYTES_MAX

@@ -40,8 +40,30 @@ impl Pressure {
         self as u64
     }
 
+    /// Whether a backup must give up its old version of the state. Only a rise since it `began`
+    /// counts below the last level, so that a full server can still be backed up.
+    pub(super) fn ends_backup(self, began: Self) -> bool {
+        self > began.clamp(Self::Critical, Self::Full)
+    }
+
     pub(super) fn at_percent(percent: u64) -> Self {
         let mut levels = Self::HIGHEST_FIRST.into_iter();
         (levels.find(|it| percent >= it.percent())).unwrap_or(Self::None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backup_ends_at_the_next_level_from_87_percent() {
+        let end_of = |began| {
+            (0..100).find(|it| Pressure::at_percent(*it).ends_backup(Pressure::at_percent(began)))
+        };
+        assert_eq!(
+            [10, 82, 88, 91, 95].map(end_of),
+            [87, 87, 90, 93, 93].map(Some)
+        );
     }
 }
