@@ -68,6 +68,12 @@ impl Version {
             then.max(cluster_time.plus_ms(since_ms))
         })
     }
+
+    /// Estimates the time left until `end`. `None` before a caller's first command, when the estimate
+    /// would never shrink.
+    pub(crate) fn ms_until(&self, end: ClusterTime) -> Option<u64> {
+        self.clocks.map(|_| end.ms_since(self.cluster_time_now()))
+    }
 }
 
 /// Batches with more events than this are indexed and freed where no other task has to wait. So is

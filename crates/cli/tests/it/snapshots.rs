@@ -113,9 +113,14 @@ fn a_restored_cluster_grants_no_lock_while_an_old_holder_may_believe_in_its_own(
     eventually("keys can be written", || {
         (new.run(&["kv", "put", "after", "1"]).code == 0).then_some(())
     });
+    let status = new.run(&["status"]).ok();
+    assert!(status.contains("locks get no holder"), "{status}");
     // The wait is longer than the timeout of one call.
     new.run(&["lock", "l", "--", "true"]).ok();
     assert!(started.elapsed() >= Duration::from_secs(12));
+    eventually("the warning ends", || {
+        (!new.run(&["status"]).ok().contains("after a restore")).then_some(())
+    });
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

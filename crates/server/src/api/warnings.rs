@@ -90,12 +90,24 @@ pub(super) fn of(api: &super::ApiState, status: &Status, version: &Version) -> V
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
         warnings.extend(of_alarms(version));
+        warnings.extend(of_restore(version));
         warnings.extend(of_mode(version.state.overload()));
         warnings.extend(of_shards(version.shard_health()));
         warnings.extend(of_divergences(super::divergences::count(&version.state)));
         warnings.extend(of_operations(OperationHealth::of(&version.state)));
     }
     warnings
+}
+
+pub(super) fn of_restore(version: &Version) -> Option<Warning> {
+    let left_ms = version.ms_until(version.state.granting_from())?;
+    (left_ms > 0).then(|| {
+        let message = format!(
+            "after a restore, groups and locks get no holder for about {} s; see docs/guides/snapshots.md#restore",
+            left_ms.div_ceil(1_000)
+        );
+        Warning::new("restore_wait", message)
+    })
 }
 
 fn of_mode(overload: &Overload) -> Option<Warning> {

@@ -191,6 +191,7 @@ impl Ask {
         all.extend(self.paused_databases());
         all.extend(self.filling_key_space());
         all.extend(warnings::of_alarms(&self.version));
+        all.extend(warnings::of_restore(&self.version));
         all.extend(
             operations
                 .into_iter()
