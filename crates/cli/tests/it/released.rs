@@ -132,6 +132,16 @@ fn a_directory_on_which_the_release_panics_after_a_drain_starts() {
     fixture.run("kv put after 1").ok();
 }
 
+#[test]
+fn overload_says_that_level_2_has_no_modes() {
+    let fixture = Fixture::new("8fac92f-drain", None);
+    for level in [2, 3] {
+        let _server = fixture.serve(level);
+        let said = fixture.run("overload").ok();
+        assert_eq!(said.contains("need feature level 3"), level == 2, "{said}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn moves_an_operation_and_an_approval_of_level_2_finish_at_level_3() {
     let fixture = Fixture::new("8fac92f-busy", Some("ada"));
