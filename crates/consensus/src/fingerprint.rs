@@ -228,6 +228,8 @@ impl<C: Payload + Hash> Consensus<C> {
         for (peer, progress) in peers {
             let Progress {
                 matched,
+                // Like the names, it only breaks a tie between successors.
+                matched_at: _,
                 next,
                 sending,
                 round_acked,

@@ -152,8 +152,8 @@ impl<C: Payload> Consensus<C> {
             .filter(is_fit)
             .collect();
         better.sort_by_key(|id| {
-            let matched = leading.progress[id].matched;
-            (Reverse((configuration.preference(*id), matched)), *id)
+            let rank = leading.progress[id].rank();
+            (Reverse((configuration.preference(*id), rank)), *id)
         });
         better
     }

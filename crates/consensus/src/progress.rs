@@ -1,6 +1,7 @@
 //! What a leader knows of one peer: how far its log matches, the appends in flight, and when it
 //! last answered.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -51,6 +52,8 @@ pub struct PeerProgress {
 #[derive(Clone, Debug)]
 pub(crate) struct Progress {
     pub(crate) matched: LogIndex,
+    /// When `matched` last rose.
+    pub(crate) matched_at: Time,
     pub(crate) next: LogIndex,
     pub(crate) sending: Sending,
     /// The newest round it has answered in this term.
@@ -130,6 +133,7 @@ impl Progress {
     pub(crate) fn new(next: LogIndex, estimate: Estimate, now: Time) -> Self {
         Self {
             matched: LogIndex::ZERO,
+            matched_at: now,
             next,
             sending: Sending::Probe { awaiting: false },
             round_acked: RoundId::default(),
@@ -141,11 +145,17 @@ impl Progress {
         }
     }
 
+    /// Orders successors by their logs: the longest, then the one that was acknowledged first. Once
+    /// an idle leader's peers have caught up, only that time tells a slow disk from a fast one.
+    pub(crate) fn rank(&self) -> (LogIndex, Reverse<Time>) {
+        (self.matched, Reverse(self.matched_at))
+    }
+
     /// Notes that the peer's log matches through `through`, and returns whether that is progress.
     pub(crate) fn on_matched(&mut self, through: LogIndex, now: Time) -> bool {
         let rose = through > self.matched;
         if rose {
-            self.matched = through;
+            (self.matched, self.matched_at) = (through, now);
             self.waiting_since = now;
         }
         self.next = self.next.max(self.matched.next());

@@ -145,7 +145,7 @@ impl<C: Payload> Consensus<C> {
             .max_by_key(|(peer, progress)| {
                 let is_open = !configuration.is_drained(**peer);
                 let is_other = tried != Some(**peer);
-                (is_other, is_open, progress.matched, Reverse(**peer))
+                (is_other, is_open, progress.rank(), Reverse(**peer))
             })
             .map(|(peer, _)| *peer)
             .ok_or(TransferError::NoTarget)?;
@@ -153,7 +153,7 @@ impl<C: Payload> Consensus<C> {
     }
 
     /// The best successor among the voters that answer and may lead: nearly caught up, then most
-    /// preferred, then with the longest log.
+    /// preferred, then by [`rank`](crate::progress::Progress::rank).
     pub(crate) fn best_successor(&self, now: Time) -> Option<ReplicaId> {
         let configuration = self.history.newest();
         let (window, last) = (self.window(), self.log.last().index);
@@ -169,7 +169,7 @@ impl<C: Payload> Consensus<C> {
             .max_by_key(|(peer, progress)| {
                 let is_near = progress.matched.0 + LAG_MAX >= last.0;
                 let preference = configuration.preference(**peer);
-                (is_near, preference, progress.matched, Reverse(**peer))
+                (is_near, preference, progress.rank(), Reverse(**peer))
             })
             .map(|(peer, _)| *peer)
     }
