@@ -1,11 +1,13 @@
 //! Detects a stalled disk, which may stop finishing writes without reporting an error.
 //!
-//! It does no I/O: it times the writes from request to sync, and the commits of a leader.
+//! It does no I/O: it times the writes from request to sync.
 
 use std::time::Duration;
 
 use quorate_consensus::WriteSeq;
-use quorate_types::{LogIndex, ReplicaId, Time};
+use quorate_types::{ReplicaId, Time};
+
+use crate::commit_timer::CommitTimer;
 
 /// The longest wait between two attempts to hand over leadership.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -37,11 +39,7 @@ pub(crate) struct DiskWatch {
     unwritten_bytes: usize,
     /// When the last sync ended, and how long it took.
     last_sync: Option<(Time, Duration)>,
-    /// At a leader: the entry whose commit is being timed, and since when.
-    timed_entry: Option<(LogIndex, Time)>,
-    /// When the last timed commit ended, and how long it took.
-    last_commit: (Time, Duration),
-    previous_commit_time: Duration,
+    pub(crate) commits: CommitTimer,
     /// At a leader: the replica last offered the leadership, and when it may try again.
     pub(crate) tried: Option<ReplicaId>,
     pub(crate) try_at: Time,
@@ -56,9 +54,7 @@ impl DiskWatch {
             owed_since: None,
             unwritten_bytes: 0,
             last_sync: None,
-            timed_entry: None,
-            last_commit: (Time::ZERO, Duration::ZERO),
-            previous_commit_time: Duration::ZERO,
+            commits: CommitTimer::default(),
             tried: None,
             try_at: Time::ZERO,
             wait: Duration::ZERO,
@@ -107,39 +103,16 @@ impl DiskWatch {
         longer.filter(|it| *it >= SLOW_SYNC).unwrap_or_default()
     }
 
-    /// Times a leader's commits, one entry at a time. While its own disk is stalled, they show how
-    /// fast the other disks are.
-    pub(crate) fn time_commits(&mut self, last: LogIndex, commit: LogIndex, now: Time) {
-        if let Some((_, since)) = self.timed_entry.take_if(|(index, _)| *index <= commit) {
-            self.previous_commit_time = self.last_commit.1;
-            self.last_commit = (now, now.since(since));
-        }
-        if last > commit {
-            self.timed_entry.get_or_insert((last, now));
-        }
-    }
-
-    pub(crate) fn forget_commits(&mut self) {
-        (self.timed_entry, self.last_commit) = (None, (Time::ZERO, Duration::ZERO));
-    }
-
-    /// The shorter time of the last two commits, if recent and slow; otherwise zero. One slow commit
-    /// may have been a pause that is over.
+    /// How long a leader's commits take, if recent ones were slow; otherwise zero.
     pub(crate) fn slow_commit_time(&self, now: Time) -> Duration {
-        let (at, last) = self.last_commit;
-        match last.min(self.previous_commit_time) {
-            time if now.since(at) < SYNC_TIME_KEPT && time >= SLOW_SYNC => time,
-            _ => Duration::ZERO,
-        }
+        let time = self.commits.sustained_time(now, SYNC_TIME_KEPT);
+        time.filter(|it| *it >= SLOW_SYNC).unwrap_or_default()
     }
 
     /// Whether a leader should leave its stalled disk. It can serve without it, while an election
     /// on slow disks stops reads and keep-alives for seconds.
     pub(crate) fn is_handover_due(&self, now: Time) -> bool {
-        let pending = self
-            .timed_entry
-            .map_or(Duration::ZERO, |(_, since)| now.since(since));
-        let commit_time = self.last_commit.1.max(pending);
+        let commit_time = self.commits.longest_time(now);
         let patience = PATIENCE_MAX.min(PATIENCE_COMMITS * commit_time);
         let is_quick = commit_time < self.stalled_after / 2;
         (is_quick || self.unwritten_bytes >= UNWRITTEN_BYTES_MAX)
@@ -168,6 +141,8 @@ impl DiskWatch {
 
 #[cfg(test)]
 mod tests {
+    use quorate_types::LogIndex;
+
     use super::*;
 
     fn at(ms: u64) -> Time {
@@ -212,8 +187,8 @@ mod tests {
     fn only_unwritten_entries_force_a_handover_to_slow_disks() {
         let mut disk = watch();
         disk.ordered(WriteSeq(1), at(0));
-        disk.time_commits(LogIndex(1), LogIndex(0), at(0));
-        disk.time_commits(LogIndex(1), LogIndex(1), at(500));
+        disk.commits.note(LogIndex(1), LogIndex(0), at(0));
+        disk.commits.note(LogIndex(1), LogIndex(1), at(500));
         assert!(!disk.is_handover_due(at(60_000)));
         disk.count_unwritten(std::iter::once(UNWRITTEN_BYTES_MAX));
         assert!(disk.is_handover_due(at(60_000)));
@@ -222,10 +197,10 @@ mod tests {
     #[test]
     fn commits_count_as_slow_from_the_second_one_and_not_for_long() {
         let mut disk = watch();
-        disk.time_commits(LogIndex(1), LogIndex(0), at(0));
-        disk.time_commits(LogIndex(2), LogIndex(1), at(3_000));
+        disk.commits.note(LogIndex(1), LogIndex(0), at(0));
+        disk.commits.note(LogIndex(2), LogIndex(1), at(3_000));
         assert_eq!(disk.slow_commit_time(at(3_000)), Duration::ZERO);
-        disk.time_commits(LogIndex(2), LogIndex(2), at(4_000));
+        disk.commits.note(LogIndex(2), LogIndex(2), at(4_000));
         let seconds_at = |ms| disk.slow_commit_time(at(ms)).as_secs();
         assert_eq!([4_000, 14_000].map(seconds_at), [1, 0]);
     }

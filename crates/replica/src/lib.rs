@@ -8,6 +8,7 @@ pub mod admission;
 mod apply;
 mod ballots;
 mod call;
+mod commit_timer;
 mod comparison;
 mod config;
 mod congestion;

@@ -13,6 +13,7 @@ use quorate_types::{LogIndex, ReplicaId, Revision, Term, Time};
 use crate::apply::Applied;
 use crate::ballots::Ballots;
 use crate::call::{CallId, Refusal, Request, Response};
+use crate::commit_timer::CommitTimer;
 use crate::comparison::{Compared, Comparison};
 use crate::config::{Boot, Config};
 use crate::disk::DiskWatch;
@@ -201,10 +202,8 @@ impl Replica {
             self.settle(now, orders, out);
         }
         match self.lead {
-            Some(_) => self
-                .disk
-                .time_commits(self.last_index(), self.commit(), now),
-            None => self.disk.forget_commits(),
+            Some(_) => (self.disk.commits).note(self.last_index(), self.commit(), now),
+            None => self.disk.commits = CommitTimer::default(),
         }
         self.name_entry(now, out);
         self.time_out_calls(now, out);

@@ -115,6 +115,42 @@ fn a_leader_with_a_hung_disk_hands_over_once_the_others_are_fast() {
 }
 
 #[test]
+fn a_leader_with_a_hung_disk_stays_while_its_commits_need_a_slow_one() {
+    for times in [[5, 5, 1_200], [5, 1_200, 5]] {
+        for (own, interval_ms) in [(3_600_000, 20), (3_600_000, 200), (3_000, 100)] {
+            let mut cluster = Cluster::with_sync_times(times);
+            let (leader, term) = (cluster.leader(), cluster.highest_term());
+            cluster.write(leader);
+            cluster.run_with_syncs(100);
+            cluster.slow_disks.get_mut(&leader).unwrap().sync_time = ms(own);
+            // The slow disk is busy, so its next sync acknowledges all of these at once.
+            for _ in 0..3 {
+                cluster.write(leader);
+                cluster.run_with_syncs(interval_ms);
+            }
+            cluster.run_with_syncs(15_000);
+            assert_eq!(cluster.highest_term(), term, "{times:?} {own}");
+        }
+    }
+}
+
+#[test]
+fn a_leader_with_a_hung_disk_passes_over_a_slow_successor() {
+    for slow_ms in [100, 400, 1_200] {
+        for place in 1..5 {
+            let mut times = [3_600_000, 5, 5, 5, 5];
+            times[place] = slow_ms;
+            let mut cluster = Cluster::with_sync_times(times);
+            let (leader, term) = (cluster.leader(), cluster.highest_term());
+            cluster.write(leader);
+            cluster.run_with_syncs(3_000);
+            assert_eq!(cluster.highest_term(), term + 1, "{times:?}");
+            assert_eq!(cluster.slow_disks[&cluster.leader()].sync_time, ms(5));
+        }
+    }
+}
+
+#[test]
 fn slow_disks_accept_an_ordered_handover_in_one_term_despite_writes() {
     for others in [100, 300, 500, 1_500] {
         for own in [5, others, 3_600_000] {
@@ -146,6 +182,20 @@ fn keep_alives_of_marked_sessions_do_not_defeat_a_handover_on_slow_disks() {
     }
     assert_eq!(cluster.highest_term(), term + 1);
     assert_ne!(cluster.leader(), leader);
+}
+
+#[test]
+fn an_idle_leader_hands_over_to_the_faster_disk() {
+    for times in [[5, 1_200, 5], [5, 5, 1_200]] {
+        let mut cluster = Cluster::with_sync_times(times);
+        let leader = cluster.leader();
+        cluster.write(leader);
+        cluster.run_with_syncs(3_000);
+        cluster.step(leader, Input::HandOver);
+        cluster.run_with_syncs(100);
+        assert_ne!(cluster.leader(), leader, "{times:?}");
+        assert_eq!(cluster.slow_disks[&cluster.leader()].sync_time, ms(5));
+    }
 }
 
 #[test]

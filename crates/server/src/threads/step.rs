@@ -218,7 +218,7 @@ impl StepThread {
             Some(lasts) if !before.1 => tracing::warn!(
                 seconds = lasts.as_secs_f64(),
                 leads = self.replica.role() == Role::Leader,
-                "disk stalled: not standing for election, and handing over if others can lead"
+                "disk stalled: not standing for election; a leader hands over if the others commit quickly"
             ),
             None if before.1 => tracing::info!("the disk is writing again"),
             _ => {}
