@@ -9,6 +9,7 @@ pub(crate) mod cgroup;
 mod eviction;
 pub(crate) mod footprint;
 mod fullness;
+mod heaviest;
 mod intake;
 mod lag;
 pub(crate) mod memory;
@@ -40,6 +41,7 @@ use tokio::sync::oneshot;
 
 use self::backlog::BACKLOG;
 use self::footprint::Footprints;
+use self::heaviest::Heaviest;
 pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
 use self::memory::Memory;
 use self::pressure::Pressure;
@@ -65,8 +67,6 @@ pub(crate) const LARGE_BYTES: usize = 64 << 10;
 pub(crate) const COUNTED_BYTES: usize = 4 << 10;
 /// While memory is short, counted answers are refused once clients have this much left to read.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
-/// How many callers an overload names.
-const HEAVIEST: usize = 3;
 
 pub(crate) static PROCESSORS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(1, |it| it.get()));
@@ -225,6 +225,7 @@ pub(crate) struct Admission {
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
+    heaviest: Mutex<Heaviest>,
     witness_log: WitnessLog,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
@@ -252,6 +253,7 @@ impl Admission {
             intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
+            heaviest: Mutex::default(),
             witness_log: WitnessLog::default(),
             buckets: Mutex::default(),
             metrics,
@@ -519,22 +521,16 @@ impl Admission {
 
     /// The callers with the most waiting requests, the heaviest first.
     fn heaviest(&self) -> Vec<(Flow, usize)> {
-        let mut backlogs = BTreeMap::<Flow, usize>::new();
-        for share in &self.shares {
-            for (flow, requests) in share.lock().backlogs() {
-                *backlogs.entry(flow).or_default() += requests;
-            }
-        }
-        let mut backlogs = Vec::from_iter(backlogs);
-        backlogs.sort_by_key(|(_, requests)| std::cmp::Reverse(*requests));
-        backlogs.truncate(HEAVIEST);
-        backlogs
+        let backlogs = (self.shares.iter()).flat_map(|it| Vec::from_iter(it.lock().backlogs()));
+        lock(&self.heaviest).sample(backlogs, Instant::now())
     }
 
     /// Says which classes are overloaded, and whose requests wait most. `None` if none is.
     ///
     /// Logins do not count: a few processes with a stale password would pause all operations.
     pub(crate) fn overload(&self) -> Option<String> {
+        // Also sampled before an overload, so that its first report has names.
+        let heaviest = self.heaviest();
         let (now, shares) = (clock::now(), Class::ALL.iter().zip(&self.shares));
         let strained = shares
             .filter(|(class, it)| **class != Class::Logins && lock(&it.strain).is_overloaded(now));
@@ -546,7 +542,7 @@ impl Admission {
         }
         let mut parts = vec![format!("{} wait or are refused", classes.join(" and "))];
         parts.extend(self.memory.shortage());
-        for (Flow { user, address }, requests) in self.heaviest() {
+        for (Flow { user, address }, requests) in heaviest {
             let at = address.map_or_else(String::new, |it| format!(" at {it}"));
             parts.push(format!("{requests} of {:?}{at}", user.as_str()));
         }
