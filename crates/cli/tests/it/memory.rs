@@ -27,6 +27,12 @@ struct ListGroupsRequest {
     limit: u32,
 }
 
+#[derive(Message)]
+struct ReadRecordRequest {
+    #[prost(uint64, tag = "2")]
+    from: u64,
+}
+
 fn framed(request: &impl Message) -> Bytes {
     let length = u32::try_from(request.encoded_len()).unwrap().to_be_bytes();
     Bytes::from([&[0], &length[..], &request.encode_to_vec()].concat())
@@ -667,4 +673,29 @@ async fn deleting_recorded_keys_does_not_copy_all_their_names_at_once() {
         assert!(std::time::Instant::now() < deadline, "the lease is left");
     }
     limited.assert_within_limit();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_page_of_the_audit_log_is_refused_while_memory_is_short() {
+    let Some(limited) = Limited::start().await else {
+        return;
+    };
+    limited.cluster.run(&["audit", "on"]).ok();
+    limited.cluster.run(&["audit", "record-keys", "k/"]).ok();
+    let key = format!("k/{}", "x".repeat(VALUE_BYTES));
+    limited.client.kv().put(key, "").await.unwrap();
+    let read = async |sender| {
+        let request = framed(&ReadRecordRequest { from: 2 });
+        let answer = limited.call(&sender, "quorate.v1.Quorate/ReadRecord", request);
+        error_of(&answer.await.unwrap())
+    };
+    assert_eq!(read(limited.connect().await).await, "");
+    // Memory may dip below the threshold again.
+    for _ in 0..10 {
+        let error = read(limited.fill_until_short().await).await;
+        if !error.is_empty() {
+            return assert!(error.contains("short memory"), "{error}");
+        }
+    }
+    panic!("the page was always served");
 }

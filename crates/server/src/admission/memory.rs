@@ -276,7 +276,8 @@ impl Memory {
     }
 }
 
-/// A reader that fails once the process's memory is exhausted.
+/// Reads a snapshot beside the old state, and fails once memory is tight. The rest is needed for
+/// the entries after the snapshot, which arrive before the old state is freed.
 pub(crate) struct WithinMemory<'a> {
     reader: &'a mut dyn Read,
     memory: Memory,
@@ -294,8 +295,8 @@ impl<'a> WithinMemory<'a> {
         }
     }
 
-    pub(crate) fn is_exhausted(&self) -> bool {
-        self.memory.pressure() >= Pressure::Exhausted
+    pub(crate) fn is_tight(&self) -> bool {
+        self.memory.is_tight()
     }
 }
 
@@ -306,7 +307,7 @@ impl Read for WithinMemory<'_> {
             self.memory
                 .note(crate::metrics::resident_bytes().unwrap_or(0));
         }
-        if self.is_exhausted() {
+        if self.is_tight() {
             return Err(io::ErrorKind::OutOfMemory.into());
         }
         (self.reader.read(buffer)).inspect(|read| self.unchecked_bytes += read)
@@ -327,6 +328,21 @@ mod tests {
             (Pressure::None, Pressure::Critical)
         );
         assert!(memory.shortage().unwrap().contains("183 reserved"));
+    }
+
+    #[test]
+    fn a_snapshot_beside_the_old_state_leaves_room_for_the_entries_after_it() {
+        let is_read_at = |percent| {
+            let (mut bytes, memory) = ([0].as_slice(), Memory::with_limit(Some(100)));
+            memory.note(percent);
+            let mut reader = WithinMemory {
+                reader: &mut bytes,
+                memory,
+                unchecked_bytes: 0,
+            };
+            reader.read(&mut [0]).is_ok()
+        };
+        assert_eq!([71, 72].map(is_read_at), [true, false]);
     }
 
     #[test]

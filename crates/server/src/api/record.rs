@@ -123,6 +123,7 @@ impl ApiState {
             self.record.names.borrow().clone(),
             self.record.expired_before(state),
         );
+        let admission = Arc::clone(&self.calls.admission);
         let read = self.read_files(&caller.principal, &reader, move |reader| {
             let first = reader.first_kept(expired);
             request.from = request.from.max(first);
@@ -134,9 +135,12 @@ impl ApiState {
                     None => format!("the items from {damaged} on cannot be read"),
                 }
             });
-            (first, found)
+            let items = found.iter().flat_map(|(items, _)| items);
+            let bytes = items.map(|(_, item)| item.len()).sum();
+            // The page waits for its call's turn, and the next read may begin meanwhile.
+            (admission.check_answer(bytes)).map(|()| (first, found, admission.unsent(bytes)))
         });
-        let (complete_from, found) = read.await?;
+        let (complete_from, found, _unsent) = read.await?.map_err(refusal::of)?;
         let (items, next) = found.map_err(|what| self.damaged(&what))?;
         Ok(RecordPage {
             items,
