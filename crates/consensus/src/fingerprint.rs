@@ -230,6 +230,7 @@ impl<C: Payload + Hash> Consensus<C> {
                 matched,
                 // Like the names, it only breaks a tie between successors.
                 matched_at: _,
+                transfer_failed_at,
                 next,
                 sending,
                 round_acked,
@@ -242,7 +243,7 @@ impl<C: Payload + Hash> Consensus<C> {
             (rename(*peer), matched, next, round_acked, commit_told).hash(to);
             let is_overdue = now.since(*waiting_since) >= self.resend_after(*peer);
             let is_silent = now.since(*heard_at) >= self.window();
-            (is_silent, is_overdue).hash(to);
+            (is_silent, is_overdue, transfer_failed_at.is_some()).hash(to);
             std::mem::discriminant(sending).hash(to);
             match sending {
                 Sending::Probe { awaiting } => awaiting.hash(to),

@@ -104,6 +104,10 @@ impl<C: Payload> Consensus<C> {
         if placement.is_drained != is_drained {
             (placement.is_drained, placement.tries) = (is_drained, 0);
         }
+        // The wait for the next attempt begins when this one ends.
+        if leading.transfer.is_some() {
+            return placement.better.clear();
+        }
         placement.better.retain(|id, _| better.contains(id));
         for id in &better {
             placement.better.entry(*id).or_insert(now);
@@ -113,7 +117,7 @@ impl<C: Payload> Consensus<C> {
         } else {
             TENURE_MIN
         };
-        if leading.transfer.is_some() || now.since(placement.elected_at) < tenure_min {
+        if now.since(placement.elected_at) < tenure_min {
             return;
         }
         // An unsteady voter must not keep the next best from leading.
@@ -129,7 +133,8 @@ impl<C: Payload> Consensus<C> {
     }
 
     /// The voters that operators prefer to this leader, and that answer, are nearly caught up and
-    /// may lead. The most preferred comes first, then the longest log: a slow disk lags.
+    /// may lead. Those without a failed transfer come first, then the most preferred, then the longest
+    /// log: a slow disk lags.
     fn better_placed(&self, now: Time) -> Vec<ReplicaId> {
         let Some(leading) = &self.leading else {
             return Vec::new();
@@ -152,8 +157,9 @@ impl<C: Payload> Consensus<C> {
             .filter(is_fit)
             .collect();
         better.sort_by_key(|id| {
-            let rank = leading.progress[id].rank();
-            (Reverse((configuration.preference(*id), rank)), *id)
+            let progress = &leading.progress[id];
+            let merit = (configuration.preference(*id), progress.rank());
+            (progress.transfer_failed_at, Reverse(merit), *id)
         });
         better
     }

@@ -54,6 +54,8 @@ pub(crate) struct Progress {
     pub(crate) matched: LogIndex,
     /// When `matched` last rose.
     pub(crate) matched_at: Time,
+    /// When a transfer to it last expired, unless `matched` has risen since. Its disk may hang.
+    pub(crate) transfer_failed_at: Option<Time>,
     pub(crate) next: LogIndex,
     pub(crate) sending: Sending,
     /// The newest round it has answered in this term.
@@ -134,6 +136,7 @@ impl Progress {
         Self {
             matched: LogIndex::ZERO,
             matched_at: now,
+            transfer_failed_at: None,
             next,
             sending: Sending::Probe { awaiting: false },
             round_acked: RoundId::default(),
@@ -156,6 +159,7 @@ impl Progress {
         let rose = through > self.matched;
         if rose {
             (self.matched, self.matched_at) = (through, now);
+            self.transfer_failed_at = None;
             self.waiting_since = now;
         }
         self.next = self.next.max(self.matched.next());

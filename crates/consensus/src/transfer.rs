@@ -110,8 +110,7 @@ impl<C: Payload> Consensus<C> {
     }
 
     /// Hands leadership away because this replica's disk is stalled. The target durably holds what
-    /// this disk does not, and is not `tried`, the last target, if there is another one. Returns
-    /// the target.
+    /// this disk does not.
     ///
     /// # Errors
     /// [`TransferError::NoTarget`]: too few disks work to elect another leader, as this replica's
@@ -119,9 +118,8 @@ impl<C: Payload> Consensus<C> {
     pub fn transfer_from_stalled_disk(
         &mut self,
         now: Time,
-        tried: Option<ReplicaId>,
         out: &mut Vec<Output<C>>,
-    ) -> Result<ReplicaId, TransferError> {
+    ) -> Result<(), TransferError> {
         let Some(leading) = &self.leading else {
             return Err(TransferError::NotLeader {
                 leader: self.leader,
@@ -144,16 +142,16 @@ impl<C: Payload> Consensus<C> {
             .filter(|(peer, _)| works(**peer) && configuration.may_lead(**peer))
             .max_by_key(|(peer, progress)| {
                 let is_open = !configuration.is_drained(**peer);
-                let is_other = tried != Some(**peer);
-                (is_other, is_open, progress.rank(), Reverse(**peer))
+                let untried = Reverse(progress.transfer_failed_at);
+                (untried, is_open, progress.rank(), Reverse(**peer))
             })
             .map(|(peer, _)| *peer)
             .ok_or(TransferError::NoTarget)?;
-        self.begin_transfer(now, Some(to), out).map(|()| to)
+        self.begin_transfer(now, Some(to), out)
     }
 
-    /// The best successor among the voters that answer and may lead: nearly caught up, then most
-    /// preferred, then by [`rank`](crate::progress::Progress::rank).
+    /// The best successor among the voters that answer and may lead: nearly caught up, then without
+    /// a failed transfer, then most preferred, then by [`rank`](crate::progress::Progress::rank).
     pub(crate) fn best_successor(&self, now: Time) -> Option<ReplicaId> {
         let configuration = self.history.newest();
         let (window, last) = (self.window(), self.log.last().index);
@@ -169,7 +167,14 @@ impl<C: Payload> Consensus<C> {
             .max_by_key(|(peer, progress)| {
                 let is_near = progress.matched.0 + LAG_MAX >= last.0;
                 let preference = configuration.preference(**peer);
-                (is_near, preference, progress.rank(), Reverse(**peer))
+                let untried = Reverse(progress.transfer_failed_at);
+                (
+                    is_near,
+                    untried,
+                    preference,
+                    progress.rank(),
+                    Reverse(**peer),
+                )
             })
             .map(|(peer, _)| *peer)
     }
@@ -237,10 +242,14 @@ impl<C: Payload> Consensus<C> {
         let Some(transfer) = leading.transfer.as_mut().filter(|it| now >= it.deadline) else {
             return;
         };
-        match is_busy && now.since(transfer.began_at) < OWN_WAIT_MAX {
-            true => transfer.deadline = now + window,
-            false => leading.transfer = None,
+        if is_busy && now.since(transfer.began_at) < OWN_WAIT_MAX {
+            transfer.deadline = now + window;
+            return;
         }
+        if let Some(progress) = leading.progress.get_mut(&transfer.to) {
+            progress.transfer_failed_at = Some(now);
+        }
+        leading.transfer = None;
     }
 
     /// Tells the target to stand once it has the whole log.

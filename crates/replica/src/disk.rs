@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use quorate_consensus::WriteSeq;
-use quorate_types::{ReplicaId, Time};
+use quorate_types::Time;
 
 use crate::commit_timer::CommitTimer;
 
@@ -40,8 +40,7 @@ pub(crate) struct DiskWatch {
     /// When the last sync ended, and how long it took.
     last_sync: Option<(Time, Duration)>,
     pub(crate) commits: CommitTimer,
-    /// At a leader: the replica last offered the leadership, and when it may try again.
-    pub(crate) tried: Option<ReplicaId>,
+    /// At a leader: when it may offer the leadership again.
     pub(crate) try_at: Time,
     wait: Duration,
 }
@@ -55,7 +54,6 @@ impl DiskWatch {
             unwritten_bytes: 0,
             last_sync: None,
             commits: CommitTimer::default(),
-            tried: None,
             try_at: Time::ZERO,
             wait: Duration::ZERO,
         }
@@ -75,7 +73,7 @@ impl DiskWatch {
         self.unwritten_bytes = 0;
         self.last_sync = self.owed_since.map(|since| (now, now.since(since)));
         self.owed_since = (through < self.ordered).then_some(now);
-        (self.tried, self.try_at, self.wait) = (None, Time::ZERO, Duration::ZERO);
+        (self.try_at, self.wait) = (Time::ZERO, Duration::ZERO);
     }
 
     /// The step loop stalled, so reports of the disk may be unread. Start measuring again, unless
@@ -125,12 +123,12 @@ impl DiskWatch {
         Some(stalls_at.max(self.try_at))
     }
 
-    /// Leadership was offered to `to`. Proposals wait during an attempt, so the time to the next
+    /// Leadership was offered. Proposals wait during an attempt, so the time to the next
     /// one doubles.
-    pub(crate) fn offered(&mut self, to: ReplicaId, now: Time) {
+    pub(crate) fn offered(&mut self, now: Time) {
         self.wait =
             (self.wait * 2).clamp(self.stalled_after * 4, WAIT_MAX.max(self.stalled_after * 4));
-        (self.tried, self.try_at) = (Some(to), now + self.wait);
+        self.try_at = now + self.wait;
     }
 
     /// No replica could take over. Checking again is cheap.
@@ -210,12 +208,12 @@ mod tests {
         let mut disk = watch();
         disk.ordered(WriteSeq(1), at(0));
         assert_eq!(disk.next_look(), Some(at(300)));
-        disk.offered(ReplicaId(2), at(300));
+        disk.offered(at(300));
         assert_eq!(disk.next_look(), Some(at(1_500)));
-        disk.offered(ReplicaId(3), at(1_500));
+        disk.offered(at(1_500));
         assert_eq!(disk.next_look(), Some(at(3_900)));
         disk.persisted(WriteSeq(1), at(4_000));
         disk.ordered(WriteSeq(2), at(4_000));
-        assert_eq!((disk.tried, disk.next_look()), (None, Some(at(4_300))));
+        assert_eq!(disk.next_look(), Some(at(4_300)));
     }
 }

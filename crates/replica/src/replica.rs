@@ -661,12 +661,8 @@ impl Replica {
         if !self.disk.is_handover_due(now) {
             return self.disk.found_nobody(now);
         }
-        let tried = self.disk.tried;
-        match self
-            .consensus
-            .transfer_from_stalled_disk(now, tried, orders)
-        {
-            Ok(to) => self.disk.offered(to, now),
+        match self.consensus.transfer_from_stalled_disk(now, orders) {
+            Ok(()) => self.disk.offered(now),
             Err(_) => self.disk.found_nobody(now),
         }
     }

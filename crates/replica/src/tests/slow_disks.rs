@@ -219,6 +219,41 @@ fn a_drained_leader_passes_over_a_slow_disk() {
     }
 }
 
+#[test]
+fn a_leader_passes_over_a_preferred_voter_that_failed_to_take_over() {
+    for (others, is_drained) in [(5, true), (5, false), (1_500, true), (1_500, false)] {
+        let mut cluster = Cluster::of(5);
+        cluster.run(ms(1_000));
+        let (leader, hung) = (cluster.leader(), cluster.follower());
+        let change = |cluster: &mut Cluster, change| {
+            let (change, dry_run) = (Box::new(change), false);
+            cluster.call(leader, Request::ChangeMembers { change, dry_run });
+            cluster.run_with_syncs(100);
+        };
+        for id in [leader, hung] {
+            let member = Member {
+                priority: 10,
+                ..Member::default()
+            };
+            change(&mut cluster, MemberChange::Update { id, member });
+        }
+        cluster.set_sync_times([others; 5]);
+        cluster.slow_disks.get_mut(&hung).unwrap().sync_time = ms(3_600_000);
+        cluster.run_with_writes(leader, 4 * others + 100);
+        if is_drained {
+            let (id, is_forced) = (leader, false);
+            change(&mut cluster, MemberChange::Drain { id, is_forced });
+        }
+        for _ in 0..2 + others / 100 {
+            if !is_drained {
+                cluster.step(leader, Input::HandOver);
+            }
+            cluster.run_with_syncs(1_000);
+        }
+        assert_ne!(cluster.leader(), leader, "{others} {is_drained}");
+    }
+}
+
 /// Cuts off the leader of each cluster in which every follower's disk is fast, slow or in between.
 fn elect_with_each_mix_of_disks<const N: usize>(slow_ms: u64) {
     let mut failures = Vec::new();
