@@ -91,7 +91,10 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
                 (api.report_load(OverloadCommand::SlowLeader { server, delay_us })).await;
             }
             Some(said) if answered.replace(said) != Some(said) => {
-                let is_faster = delay * FASTER < Duration::from_micros(said.delay_us);
+                let leader_delay = Duration::from_micros(said.delay_us);
+                // A hung disk finishes no sync, so its median stays low.
+                let syncing = api.watched.sync.lasts(crate::clock::now());
+                let is_faster = (delay * FASTER).max(syncing) < leader_delay;
                 if !is_faster || !configuration.may_relieve(api.own, said.server) {
                     continue;
                 }
