@@ -190,8 +190,10 @@ impl ServerArgs {
             code = serve(std::slice::from_ref(&server), &mut signals) => code,
             () = refreshing => Ok(0),
         };
+        let must_reload = matches!(server.wait().now_or_never(), Some(StopReason::Reload));
         server.leave().await;
-        if matches!(server.wait().now_or_never(), Some(StopReason::Reload)) {
+        // An order to stop wins, whether it came before or after the snapshot.
+        if must_reload && signals.next().now_or_never().is_none() {
             tracing::info!("restarting in place, to load the snapshot");
             drop(log);
             let mut command = std::process::Command::new(program.context("restart the server")?);
