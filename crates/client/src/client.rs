@@ -364,7 +364,8 @@ impl Client {
     {
         let mut deadline = Deadline::new(Instant::now(), self.inner.options.timeout);
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
-        let mut maybe_applied = false;
+        // When the first attempt began that may have been applied.
+        let mut unknown_since: Option<Instant> = None;
         let mut at = self.preferred();
         let mut tried = 0;
         let mut under_way = FuturesUnordered::new();
@@ -387,10 +388,11 @@ impl Client {
                     };
                     self.note_failure(from, error.kind);
                     if error.kind.may_be_applied() {
-                        maybe_applied = true;
+                        unknown_since = Some(unknown_since.unwrap_or(began).min(began));
                     } else {
                         deadline.note_refusal(Instant::now() - began);
                     }
+                    let maybe_applied = unknown_since.is_some();
                     if !error.kind.is_transient() {
                         return Err((error, maybe_applied));
                     }
@@ -414,7 +416,7 @@ impl Client {
                         at += 1;
                     }
                     is_asked[at % self.server_count()] = true;
-                    under_way.push(self.attempt(at, timeout, &call));
+                    under_way.push(self.attempt(at, timeout, unknown_since, &call));
                     tried += 1;
                     at += 1;
                     wait = ASK_NEXT_AFTER;
@@ -428,6 +430,7 @@ impl Client {
         &self,
         at: usize,
         timeout: Duration,
+        unknown_since: Option<Instant>,
         call: &impl Fn(ApiClient, Duration) -> Fut,
     ) -> (usize, Instant, Result<T, ApiError>)
     where
@@ -435,6 +438,10 @@ impl Client {
     {
         let (address, _) = self.server(at);
         let began = Instant::now();
+        let call = |api: ApiClient, timeout| {
+            let age = unknown_since.map(|it| it.elapsed());
+            call(api.with_retry_age(age), timeout)
+        };
         let ask = async {
             let api = self.server_as_user(at).await?;
             // Access control may be turned on while the call is under way.

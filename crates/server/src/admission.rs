@@ -81,6 +81,8 @@ pub(crate) struct Origin {
     pub(crate) address: Option<SocketAddr>,
     pub(crate) timeout: Option<Duration>,
     pub(crate) is_json: bool,
+    /// Set in a retry of a change that may have been applied.
+    pub(crate) retry_age_ms: Option<u64>,
 }
 
 /// How many times the usual memory the current call's answer takes. The gateway decodes it again,

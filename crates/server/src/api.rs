@@ -31,6 +31,7 @@ mod explain;
 mod handlers;
 pub(crate) mod json;
 pub(crate) mod lag;
+mod late_retry;
 pub(crate) mod links;
 mod members;
 mod node_stream;
@@ -283,6 +284,9 @@ impl ApiState {
         mutation: Mutation,
         command: Command,
     ) -> Result<Reply, ApiError> {
+        if let Some(outcome) = self.recall_late_retry(mutation.request_id).await? {
+            return outcome.map_err(|rejection| refusal::of_rejection(&rejection));
+        }
         let key = RequestKey::Caller(mutation.request_id);
         let (outcome, index) = self
             .propose(caller, key, mutation.contract, command)

@@ -109,6 +109,8 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             address: Some(self.connection.address),
             timeout: timeout_of(request.headers()),
             is_json: !access::is_grpc(request.headers()),
+            retry_age_ms: (request.headers().get(&headers::RETRY_AGE))
+                .and_then(|it| it.to_str().ok()?.parse().ok()),
         };
         if Gate::is_for_leases(request.uri().path()) {
             request.extensions_mut().insert(self.connection.clone());

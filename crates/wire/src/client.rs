@@ -86,6 +86,7 @@ pub struct ApiClient {
     inner: QuorateClient<Channel>,
     channel: Channel,
     token: Option<Token>,
+    retry_age: Option<Duration>,
 }
 
 /// A user's token; not shown when the client is printed.
@@ -204,6 +205,7 @@ impl ApiClient {
         Self {
             channel,
             token: None,
+            retry_age: None,
             inner: inner
                 .max_decoding_message_size(NODE_DOWN_BYTES_MAX)
                 .max_encoding_message_size(MESSAGE_BYTES_MAX),
@@ -223,6 +225,14 @@ impl ApiClient {
         self
     }
 
+    /// The same client for a retry. `age` is the time since the first attempt was sent that may have
+    /// been applied.
+    #[must_use]
+    pub fn with_retry_age(mut self, age: Option<Duration>) -> Self {
+        self.retry_age = age;
+        self
+    }
+
     /// A request that shows who calls.
     fn signed<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
@@ -235,6 +245,10 @@ impl ApiClient {
     fn request<T>(&self, message: T, timeout: Duration) -> Request<T> {
         let mut request = self.signed(message);
         request.set_timeout(timeout.min(TIMEOUT_MAX));
+        if let Some(age) = self.retry_age {
+            let age_ms = age.as_millis() as u64;
+            (request.metadata_mut()).insert("quorate-retry-age-ms", age_ms.into());
+        }
         request
     }
 

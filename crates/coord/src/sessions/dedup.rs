@@ -157,6 +157,25 @@ pub(crate) enum Recall {
 }
 
 impl State {
+    /// The remembered outcome of a request without a session.
+    #[must_use]
+    pub fn request_outcome(&self, id: RequestId) -> Option<&Outcome> {
+        self.sessions.dedup.outcome(id)
+    }
+
+    /// Whether a request that was applied up to `age_ms` ago may have been forgotten.
+    #[must_use]
+    pub fn may_have_forgotten_request(&self, age_ms: u64) -> bool {
+        let dedup = &self.sessions.dedup;
+        // Evicting one reply with many refusals can free two thirds of the table.
+        let is_crowded = dedup.cost >= DEDUP_ENTRIES_MAX / 4;
+        let kept_ms = match dedup.oldest() {
+            Some(oldest) if is_crowded => self.cluster_time.ms_since(oldest.at),
+            _ => DEDUP_WINDOW_MS,
+        };
+        age_ms >= kept_ms.max(DEDUP_KEPT_MS_MIN)
+    }
+
     /// Looks up whether a request was applied before.
     pub(crate) fn recall(&mut self, request: &RequestKey) -> Recall {
         match request {

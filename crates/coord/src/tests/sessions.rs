@@ -272,6 +272,23 @@ fn a_full_window_refuses_only_while_its_oldest_request_is_young() {
 }
 
 #[test]
+fn only_a_crowded_window_may_have_forgotten_requests_early() {
+    let mut w = World::new();
+    w.checked = false;
+    let forgotten = |w: &World| {
+        [9_999, 19_999, 20_000, DEDUP_WINDOW_MS].map(|it| w.state.may_have_forgotten_request(it))
+    };
+    done(&w.request_as(0, Command::Advance));
+    assert_eq!(forgotten(&w), [false, false, false, true]);
+    for id in 1..DEDUP_ENTRIES_MAX as u128 {
+        done(&w.request_as(id, Command::Advance));
+    }
+    w.now = w.now.plus_ms(20_000);
+    done(&w.request_as(1 << 100, Command::Advance));
+    assert_eq!(forgotten(&w), [false, false, true, true]);
+}
+
+#[test]
 fn values_out_of_bounds_are_refused_and_change_nothing() {
     let mut w = World::new();
     let a = w.open("a");

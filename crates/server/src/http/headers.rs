@@ -12,3 +12,5 @@ pub(crate) static TRACE_PARENT: HeaderName = HeaderName::from_static("traceparen
 pub(crate) static MIN_REVISION: HeaderName = HeaderName::from_static("quorate-min-revision");
 /// The caller does not become the owner of the leases that it grants or renews.
 pub(crate) static OWNERLESS: HeaderName = HeaderName::from_static("quorate-ownerless-leases");
+/// The time since the first attempt of this change that may have been applied.
+pub(crate) static RETRY_AGE: HeaderName = HeaderName::from_static("quorate-retry-age-ms");

@@ -17,6 +17,7 @@ mod gateway;
 mod idle;
 mod kv_watch;
 mod large;
+mod late_retries;
 mod levels;
 mod probes;
 mod refuse;
