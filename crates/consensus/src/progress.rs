@@ -54,7 +54,7 @@ pub(crate) struct Progress {
     pub(crate) matched: LogIndex,
     /// When `matched` last rose.
     pub(crate) matched_at: Time,
-    /// When a transfer to it last expired, unless `matched` has risen since. Its disk may hang.
+    /// When a transfer to it last expired. Its disk may be slow or hung.
     pub(crate) transfer_failed_at: Option<Time>,
     pub(crate) next: LogIndex,
     pub(crate) sending: Sending,
@@ -159,7 +159,6 @@ impl Progress {
         let rose = through > self.matched;
         if rose {
             (self.matched, self.matched_at) = (through, now);
-            self.transfer_failed_at = None;
             self.waiting_since = now;
         }
         self.next = self.next.max(self.matched.next());

@@ -78,6 +78,20 @@ impl Cluster {
         }
     }
 
+    fn change_members(&mut self, change: MemberChange) {
+        let (change, dry_run) = (Box::new(change), false);
+        self.call(self.leader(), Request::ChangeMembers { change, dry_run });
+        self.run_with_syncs(100);
+    }
+
+    fn set_priority(&mut self, id: ReplicaId, priority: u32) {
+        let member = Member {
+            priority,
+            ..Member::default()
+        };
+        self.change_members(MemberChange::Update { id, member });
+    }
+
     fn highest_term(&self) -> u64 {
         self.replicas.values().map(|it| it.term().0).max().unwrap()
     }
@@ -225,24 +239,14 @@ fn a_leader_passes_over_a_preferred_voter_that_failed_to_take_over() {
         let mut cluster = Cluster::of(5);
         cluster.run(ms(1_000));
         let (leader, hung) = (cluster.leader(), cluster.follower());
-        let change = |cluster: &mut Cluster, change| {
-            let (change, dry_run) = (Box::new(change), false);
-            cluster.call(leader, Request::ChangeMembers { change, dry_run });
-            cluster.run_with_syncs(100);
-        };
-        for id in [leader, hung] {
-            let member = Member {
-                priority: 10,
-                ..Member::default()
-            };
-            change(&mut cluster, MemberChange::Update { id, member });
-        }
+        cluster.set_priority(leader, 10);
+        cluster.set_priority(hung, 10);
         cluster.set_sync_times([others; 5]);
         cluster.slow_disks.get_mut(&hung).unwrap().sync_time = ms(3_600_000);
         cluster.run_with_writes(leader, 4 * others + 100);
         if is_drained {
             let (id, is_forced) = (leader, false);
-            change(&mut cluster, MemberChange::Drain { id, is_forced });
+            cluster.change_members(MemberChange::Drain { id, is_forced });
         }
         for _ in 0..2 + others / 100 {
             if !is_drained {
@@ -252,6 +256,21 @@ fn a_leader_passes_over_a_preferred_voter_that_failed_to_take_over() {
         }
         assert_ne!(cluster.leader(), leader, "{others} {is_drained}");
     }
+}
+
+#[test]
+fn a_drained_leader_passes_over_a_preferred_voter_that_always_lags() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let (leader, slow) = (cluster.leader(), cluster.follower());
+    cluster.set_priority(slow, 5);
+    cluster.set_sync_times([5; 3]);
+    cluster.slow_disks.get_mut(&slow).unwrap().sync_time = ms(900);
+    cluster.write(leader);
+    let (id, is_forced) = (leader, false);
+    cluster.change_members(MemberChange::Drain { id, is_forced });
+    cluster.run_with_writes(leader, 2_000);
+    assert_ne!(cluster.leader(), leader);
 }
 
 /// Cuts off the leader of each cluster in which every follower's disk is fast, slow or in between.
