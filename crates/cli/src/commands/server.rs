@@ -168,6 +168,8 @@ impl ServerArgs {
         if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
             tracing::warn!(%error, "cannot turn off transparent huge pages: memory use may be higher");
         }
+        // Before the join, which can take seconds: by default SIGHUP ends a process.
+        let mut hangup = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
         if !config.join.is_empty() && !join::is_founder(&config, context).await? {
             config.initial_cluster.clear();
             config.joined = Some(join::join(&config, context).await?);
@@ -175,7 +177,6 @@ impl ServerArgs {
         // Listened for before the server answers anybody: a signal that comes earlier ends the
         // process at once, without a handover.
         let mut signals = StopSignals::listen()?;
-        let mut hangup = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
         let mut server = Server::start(&config).context("start the server")?;
         // Does nothing unless systemd has set a variable.
         if let Err(error) = sd_notify::notify(&[sd_notify::NotifyState::Ready]) {
@@ -190,7 +191,8 @@ impl ServerArgs {
             code = serve(std::slice::from_ref(&server), &mut signals) => code,
             () = refreshing => Ok(0),
         };
-        let must_reload = matches!(server.wait().now_or_never(), Some(StopReason::Reload));
+        let must_reload =
+            code.is_err() && matches!(server.wait().now_or_never(), Some(StopReason::Reload));
         server.leave().await;
         // An order to stop wins, whether it came before or after the snapshot.
         if must_reload && signals.next().now_or_never().is_none() {
