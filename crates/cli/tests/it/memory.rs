@@ -684,18 +684,23 @@ async fn a_large_page_of_the_audit_log_is_refused_while_memory_is_short() {
     limited.cluster.run(&["audit", "record-keys", "k/"]).ok();
     let key = format!("k/{}", "x".repeat(VALUE_BYTES));
     limited.client.kv().put(key, "").await.unwrap();
-    let read = async |sender| {
+    let sender = limited.connect().await;
+    let deadline = std::time::Instant::now() + Duration::from_secs(240);
+    // A slow server may also refuse because it is behind.
+    let read = async || {
+        assert!(std::time::Instant::now() < deadline, "no such answer came");
         let request = framed(&ReadRecordRequest { from: 2 });
         let answer = limited.call(&sender, "quorate.v1.Quorate/ReadRecord", request);
         error_of(&answer.await.unwrap())
     };
-    assert_eq!(read(limited.connect().await).await, "");
-    // Memory may dip below the threshold again.
-    for _ in 0..10 {
-        let error = read(limited.fill_until_short().await).await;
-        if !error.is_empty() {
-            return assert!(error.contains("short memory"), "{error}");
+    while !read().await.is_empty() {}
+    limited.fill_until_short().await;
+    // Memory may dip below the threshold again. Small writes go on beyond it.
+    let mut keys = 0..;
+    while !read().await.contains("short memory") {
+        for key in keys.by_ref().take(100) {
+            let put = framed(&put(&format!("small{key}"), 15_000));
+            drop(limited.call(&sender, "etcdserverpb.KV/Put", put).await);
         }
     }
-    panic!("the page was always served");
 }
