@@ -145,7 +145,12 @@ impl Limited {
 
     async fn connect(&self) -> h2::client::SendRequest<Bytes> {
         let socket = tokio::net::TcpStream::connect(&self.address).await.unwrap();
-        let (sender, connection) = h2::client::handshake(socket).await.unwrap();
+        // `h2` charges small answers to dropped calls for good, and then closes the connection.
+        let (sender, connection) = h2::client::Builder::new()
+            .data_frame_budget(1 << 30)
+            .handshake(socket)
+            .await
+            .unwrap();
         tokio::spawn(connection);
         sender.ready().await.unwrap()
     }
