@@ -117,8 +117,10 @@ impl DrainArgs {
                 return Ok(Some(leader));
             }
             if began.elapsed() >= context.timeout() {
-                let message = format!("server {id} is drained, but still leads: nobody else can");
-                let hint = "it hands over once a voter that is not drained has caught up: `quorate member list` shows their progress";
+                let message = format!(
+                    "server {id} is drained, but still leads: nobody has taken over in time"
+                );
+                let hint = "it keeps trying, and needs a voter that is not drained and has caught up: `quorate member list` shows their progress. Run this command again before you stop it";
                 return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
             }
             tokio::time::sleep(LOOK_EVERY).await;
