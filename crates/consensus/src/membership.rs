@@ -843,7 +843,7 @@ impl<C: Payload> Consensus<C> {
     fn leave(&mut self, now: Time, epoch: ConfigEpoch, out: &mut Vec<Output<C>>) {
         if self.role == Role::Leader {
             let term = self.hard_state.term;
-            let best = self.best_successor(now);
+            let best = self.successors(now).first().copied();
             self.become_follower(now, term, out);
             for peer in self.peers() {
                 let message = if Some(peer) == best {

@@ -18,9 +18,6 @@ pub(crate) const STEADY_MIN: Duration = Duration::from_secs(10);
 /// How long a drained leader waits after a failed transfer, since writes stop during each. It tries
 /// the first one at once.
 const DRAIN_AGAIN: Duration = Duration::from_secs(1);
-/// A voter that lags by at most this many entries counts as nearly caught up. A transfer waits
-/// until it has them all.
-pub(crate) const LAG_MAX: u64 = 100;
 /// Each failed transfer doubles the wait for the next, at most this many times.
 const DOUBLINGS_MAX: u32 = 6;
 
@@ -132,34 +129,20 @@ impl<C: Payload> Consensus<C> {
         let _ = self.transfer(now, Some(id), out);
     }
 
-    /// The voters that operators prefer to this leader, and that answer, are nearly caught up and
-    /// may lead. Those without a failed transfer come first, then the most preferred, then the longest
-    /// log: a slow disk lags.
+    /// The nearly caught-up successors that operators prefer to this leader, best first.
     fn better_placed(&self, now: Time) -> Vec<ReplicaId> {
         let Some(leading) = &self.leading else {
             return Vec::new();
         };
         let configuration = self.configuration();
-        let (window, last) = (self.window(), self.log.last().index);
         let own = configuration.preference(self.config.id);
-        let is_fit = |id: &ReplicaId| {
-            leading.progress.get(id).is_some_and(|of| {
-                now.since(of.heard_at) < window
-                    && of.matched >= leading.own_term_index
-                    && of.matched.0 + LAG_MAX >= last.0
-            })
-        };
-        let mut better: Vec<ReplicaId> = configuration
-            .voters()
-            .into_iter()
-            .filter(|id| configuration.may_lead(*id) && !configuration.is_drained(*id))
-            .filter(|id| configuration.preference(*id) > own)
-            .filter(is_fit)
-            .collect();
-        better.sort_by_key(|id| {
-            let progress = &leading.progress[id];
-            let merit = (configuration.preference(*id), progress.rank());
-            (progress.transfer_failed_at, Reverse(merit), *id)
+        let mut better = self.successors(now);
+        better.retain(|id| {
+            let peer = &leading.progress[id];
+            !configuration.is_drained(*id)
+                && configuration.preference(*id) > own
+                && peer.matched >= leading.own_term_index
+                && peer.is_near(self.log.last().index)
         });
         better
     }

@@ -1,7 +1,6 @@
 //! What a leader knows of one peer: how far its log matches, the appends in flight, and when it
 //! last answered.
 
-use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -95,6 +94,9 @@ const GATHERING: Duration = Duration::from_millis(1);
 /// If no answer has come for this long, later appends are sent without it. The answer may be lost, or
 /// the peer's disk may be slow.
 const OVERDUE: Duration = Duration::from_millis(5);
+/// A voter that lags by at most this many entries counts as nearly caught up. A transfer waits
+/// until it has them all.
+const LAG_MAX: u64 = 100;
 
 impl InFlight {
     fn has_room(&self, appends_max: usize, bytes_max: usize) -> bool {
@@ -148,10 +150,9 @@ impl Progress {
         }
     }
 
-    /// Orders successors by their logs: the longest, then the one that was acknowledged first. Once
-    /// an idle leader's peers have caught up, only that time tells a slow disk from a fast one.
-    pub(crate) fn rank(&self) -> (LogIndex, Reverse<Time>) {
-        (self.matched, Reverse(self.matched_at))
+    /// Whether the peer has nearly caught up with a log that ends at `last`.
+    pub(crate) fn is_near(&self, last: LogIndex) -> bool {
+        self.matched.0 + LAG_MAX >= last.0
     }
 
     /// Notes that the peer's log matches through `through`, and returns whether that is progress.

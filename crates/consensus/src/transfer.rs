@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use quorate_types::{LogIndex, ReplicaId, Term, Time};
 
-use crate::placement::LAG_MAX;
 use crate::{Consensus, LogPosition, Message, Output, Payload, ProposeError, Role, TransferError};
 
 /// The longest time that a transfer waits for the leader to apply its log.
@@ -78,7 +77,7 @@ impl<C: Payload> Consensus<C> {
     ) -> Result<(), TransferError> {
         let (id, leader) = (self.config.id, self.leader);
         let window = self.window();
-        let best = self.best_successor(now);
+        let best = self.successors(now).first().copied();
         let is_heard = to.is_none_or(self.heard(now));
         let configuration = self.history.newest();
         let leading = match &mut self.leading {
@@ -136,47 +135,32 @@ impl<C: Payload> Consensus<C> {
         if !configuration.has_election_quorum(works) {
             return Err(TransferError::NoTarget);
         }
-        let to = leading
-            .progress
-            .iter()
-            .filter(|(peer, _)| works(**peer) && configuration.may_lead(**peer))
-            .max_by_key(|(peer, progress)| {
-                let is_open = !configuration.is_drained(**peer);
-                let untried = Reverse(progress.transfer_failed_at);
-                (untried, is_open, progress.rank(), Reverse(**peer))
-            })
-            .map(|(peer, _)| *peer)
-            .ok_or(TransferError::NoTarget)?;
-        self.begin_transfer(now, Some(to), out)
+        let to = self.successors(now).into_iter().find(|it| works(*it));
+        self.begin_transfer(now, Some(to.ok_or(TransferError::NoTarget)?), out)
     }
 
-    /// The best successor among the voters that answer and may lead: nearly caught up, then without
-    /// a failed transfer, then most preferred, then by [`rank`](crate::progress::Progress::rank).
-    pub(crate) fn best_successor(&self, now: Time) -> Option<ReplicaId> {
-        let configuration = self.history.newest();
-        let (window, last) = (self.window(), self.log.last().index);
-        let answering = self
-            .leading
-            .as_ref()?
-            .progress
-            .iter()
-            .filter(|(peer, progress)| {
-                configuration.may_lead(**peer) && now.since(progress.heard_at) < window
-            });
-        answering
-            .max_by_key(|(peer, progress)| {
-                let is_near = progress.matched.0 + LAG_MAX >= last.0;
-                let preference = configuration.preference(**peer);
-                let untried = Reverse(progress.transfer_failed_at);
-                (
-                    is_near,
-                    untried,
-                    preference,
-                    progress.rank(),
-                    Reverse(**peer),
-                )
-            })
-            .map(|(peer, _)| *peer)
+    /// The voters that answer and may lead, best first
+    /// (docs/internals/timing.md#where-the-leadership-belongs).
+    pub(crate) fn successors(&self, now: Time) -> Vec<ReplicaId> {
+        let Some(leading) = &self.leading else {
+            return Vec::new();
+        };
+        let (configuration, window) = (self.configuration(), self.window());
+        let mut successors: Vec<_> = (leading.progress.iter())
+            .filter(|(id, peer)| configuration.may_lead(**id) && now.since(peer.heard_at) < window)
+            .collect();
+        successors.sort_by_key(|(id, peer)| {
+            (
+                !peer.is_near(self.log.last().index),
+                configuration.is_drained(**id),
+                peer.transfer_failed_at,
+                Reverse(configuration.preference(**id)),
+                Reverse(peer.matched),
+                // Once an idle leader's peers have caught up, only this tells a slow disk.
+                peer.matched_at,
+            )
+        });
+        successors.into_iter().map(|(id, _)| *id).collect()
     }
 
     /// Reports what this replica has yet to apply; call it after each step. A leader sends

@@ -217,18 +217,9 @@ fn a_drained_leader_passes_over_a_slow_disk() {
     for times in [[5, 60_000, 5], [5, 5, 60_000]] {
         let mut cluster = Cluster::with_sync_times(times);
         let id = cluster.leader();
-        let change = Box::new(MemberChange::Drain {
-            id,
-            is_forced: false,
-        });
-        cluster.call(
-            id,
-            Request::ChangeMembers {
-                change,
-                dry_run: false,
-            },
-        );
-        cluster.run_with_syncs(1_000);
+        let is_forced = false;
+        cluster.change_members(MemberChange::Drain { id, is_forced });
+        cluster.run_with_syncs(900);
         assert_ne!(cluster.leader(), id, "{times:?}");
     }
 }
@@ -256,6 +247,26 @@ fn a_leader_passes_over_a_preferred_voter_that_failed_to_take_over() {
         }
         assert_ne!(cluster.leader(), leader, "{others} {is_drained}");
     }
+}
+
+#[test]
+fn a_voter_that_once_failed_to_take_over_still_comes_before_a_drained_one() {
+    let mut cluster = Cluster::with_sync_times([5; 3]);
+    let (leader, open) = (cluster.leader(), cluster.follower());
+    let mut ids = cluster.replicas.keys().copied();
+    let id = ids.find(|it| ![leader, open].contains(it)).unwrap();
+    let is_forced = false;
+    cluster.change_members(MemberChange::Drain { id, is_forced });
+    let term = cluster.highest_term();
+    cluster.cut.insert(open);
+    cluster.step(leader, Input::HandOver);
+    cluster.run_with_syncs(1_000);
+    cluster.cut.clear();
+    cluster.run_with_syncs(1_000);
+    assert_eq!(cluster.highest_term(), term);
+    cluster.step(leader, Input::HandOver);
+    cluster.run_with_syncs(1_000);
+    assert_eq!((cluster.leader(), cluster.highest_term()), (open, term + 1));
 }
 
 #[test]
