@@ -94,6 +94,8 @@ const GATHERING: Duration = Duration::from_millis(1);
 /// If no answer has come for this long, later appends are sent without it. The answer may be lost, or
 /// the peer's disk may be slow.
 const OVERDUE: Duration = Duration::from_millis(5);
+/// A follower that was paused receives this much at once, and holds it several times over.
+const IN_FLIGHT_BYTES_MAX: usize = 16 << 20;
 /// A voter that lags by at most this many entries counts as nearly caught up. A transfer waits
 /// until it has them all.
 const LAG_MAX: u64 = 100;
@@ -102,7 +104,7 @@ impl InFlight {
     fn has_room(&self, appends_max: usize, bytes_max: usize) -> bool {
         self.appends.is_empty()
             || self.appends.len() < appends_max
-                && self.bytes < bytes_max.saturating_mul(appends_max)
+                && self.bytes < IN_FLIGHT_BYTES_MAX.min(bytes_max.saturating_mul(appends_max))
     }
 
     /// Whether the next append should wait until more entries have gathered. `waited` is how long the
@@ -251,5 +253,23 @@ impl Progress {
                     .sum::<usize>()
             );
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_appends_fill_the_window_long_before_their_number_does() {
+        let mut in_flight = InFlight::default();
+        let mut sent = 0;
+        while in_flight.has_room(64, 1 << 20) {
+            sent += 1;
+            in_flight.push(LogIndex(sent), 1 << 20);
+        }
+        assert_eq!(sent, 16);
+        in_flight.free_through(LogIndex(1));
+        assert!(in_flight.has_room(64, 1 << 20));
     }
 }

@@ -17,8 +17,10 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 const CALLS_MAX: usize = 16_384;
 /// Maximum size of the waiting commands.
 const CALLS_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// How much peers may have waiting in each class, in units of [`PERMIT_BYTES`].
-const PEER_PERMITS: usize = 16_384;
+/// How much peers may have waiting in the vital class, in units of [`PERMIT_BYTES`].
+const VITAL_PERMITS: usize = 16_384;
+/// The same for appends and snapshots. These are large, so this bounds a follower's memory.
+const LOG_PERMITS: usize = 4_096;
 /// Bytes of a message that one permit covers.
 const PERMIT_BYTES: usize = 4_096;
 
@@ -108,8 +110,8 @@ impl Inbox {
         Self {
             queues: Mutex::default(),
             arrived: Notify::new(),
-            vital_permits: Arc::new(Semaphore::new(PEER_PERMITS)),
-            log_permits: Arc::new(Semaphore::new(PEER_PERMITS)),
+            vital_permits: Arc::new(Semaphore::new(VITAL_PERMITS)),
+            log_permits: Arc::new(Semaphore::new(LOG_PERMITS)),
         }
     }
 
@@ -149,7 +151,7 @@ impl Inbox {
             Lane::Vital => &self.vital_permits,
             Lane::Log | Lane::Bulk => &self.log_permits,
         };
-        let wanted = u32::try_from((frame_bytes / PERMIT_BYTES + 1).min(PEER_PERMITS))
+        let wanted = u32::try_from((frame_bytes / PERMIT_BYTES + 1).min(LOG_PERMITS))
             .expect("bounded above");
         let permit = Arc::clone(permits)
             .acquire_many_owned(wanted)
