@@ -226,11 +226,13 @@ pub enum MemberError {
         lag: u64,
     },
     /// Bring the silent voters back, or remove one of them instead.
-    #[error("the change would lose the quorum: of voters {voters:?} only {heard:?} answer")]
+    #[error(
+        "the change would lose the quorum: of voters {voters:?} only {heard:?} answer and store entries"
+    )]
     WouldLoseQuorum {
         /// The voters after the change.
         voters: BTreeSet<ReplicaId>,
-        /// Those that answered within a detection timeout.
+        /// Those that are available.
         heard: BTreeSet<ReplicaId>,
     },
     /// Bring the silent voters back first, or accept that writes stop.
@@ -238,7 +240,7 @@ pub enum MemberError {
     StopLosesQuorum {
         /// The member to be stopped.
         id: ReplicaId,
-        /// Other voters, with names, that are drained or did not answer within a detection timeout.
+        /// Other voters, with names, that are drained or unavailable.
         silent: BTreeMap<ReplicaId, String>,
     },
     /// Bring the silent voters back first: without a quorum a wrong address cannot be corrected.
@@ -249,7 +251,7 @@ pub enum MemberError {
     MoveRisksQuorum {
         /// The member whose address would change.
         id: ReplicaId,
-        /// Other voters, with names, that are drained or did not answer within a detection timeout.
+        /// Other voters, with names, that are drained or unavailable.
         silent: BTreeMap<ReplicaId, String>,
     },
     /// Name each region once, and leave none empty.
@@ -276,8 +278,8 @@ fn silence(silent: &BTreeMap<ReplicaId, String>) -> String {
         .collect();
     match names.as_slice() {
         [] => "the other voters are too few, though all of them answer".to_owned(),
-        [one] => format!("voter {one} does not answer, or is drained"),
-        _ => format!("voters {} do not answer, or are drained", names.join(", ")),
+        [one] => format!("voter {one} does not answer, does not store entries, or is drained"),
+        _ => format!("voters {} do not answer, do not store entries, or are drained", names.join(", ")),
     }
 }
 
@@ -553,6 +555,15 @@ impl Configuration {
         Ok(())
     }
 
+    fn check_quorum(&self, is_available: impl Fn(ReplicaId) -> bool) -> Result<(), MemberError> {
+        if self.has_commit_quorum(&is_available) && self.has_election_quorum(&is_available) {
+            return Ok(());
+        }
+        let voters = self.incoming.voters.clone();
+        let heard = (voters.iter().copied().filter(|id| is_available(*id))).collect();
+        Err(MemberError::WouldLoseQuorum { voters, heard })
+    }
+
     fn forget_removed(&mut self) {
         let replicas = self.replicas();
         self.members.retain(|id, _| replicas.contains(id));
@@ -587,6 +598,20 @@ impl<C: Payload> Consensus<C> {
         now: Time,
         change: &MemberChange,
     ) -> Result<Configuration, MemberError> {
+        self.plan_members_holding(now, change, LogIndex::ZERO)
+    }
+
+    /// Like [`plan_members`](Self::plan_members), but only voters whose disks hold the log through
+    /// `stored` count as available. A voter with a hung disk still answers heartbeats.
+    ///
+    /// # Errors
+    /// [`MemberError`]: the change would be refused; each variant says what to do.
+    pub fn plan_members_holding(
+        &self,
+        now: Time,
+        change: &MemberChange,
+        stored: LogIndex,
+    ) -> Result<Configuration, MemberError> {
         let leading = match &self.leading {
             Some(leading) if !self.stopped => leading,
             _ => {
@@ -610,12 +635,17 @@ impl<C: Payload> Consensus<C> {
                 epoch: current.epoch,
             });
         }
+        let heard = self.heard(now);
+        let is_available = |id| {
+            let matched = leading.progress.get(&id).map(|peer| peer.matched);
+            heard(id) && matched.unwrap_or(self.log.last_durable()) >= stored
+        };
         match change {
             MemberChange::Drain {
                 id,
                 is_forced: false,
             } => {
-                if let Some(silent) = self.missing_without(now, *id) {
+                if let Some(silent) = self.missing_without(*id, is_available) {
                     return Err(MemberError::StopLosesQuorum { id: *id, silent });
                 }
             }
@@ -626,7 +656,7 @@ impl<C: Payload> Consensus<C> {
                     .get(id)
                     .is_some_and(|of| of.peer_address != member.peer_address);
                 // If all others answer, the quorum is as safe as it can be.
-                if let Some(silent) = self.missing_without(now, *id)
+                if let Some(silent) = self.missing_without(*id, is_available)
                     && is_moved
                     && !silent.is_empty()
                 {
@@ -640,7 +670,7 @@ impl<C: Payload> Consensus<C> {
             self.check_caught_up(*id)?;
         }
         if next.is_joint() {
-            self.check_keeps_quorum(now, &next)?;
+            next.check_quorum(is_available)?;
             self.check_witnesses(&next)?;
         }
         Ok(next)
@@ -689,22 +719,15 @@ impl<C: Payload> Consensus<C> {
         }
     }
 
-    fn check_keeps_quorum(&self, now: Time, next: &Configuration) -> Result<(), MemberError> {
-        let heard = self.heard(now);
-        if next.has_commit_quorum(&heard) && next.has_election_quorum(&heard) {
-            return Ok(());
-        }
-        let voters = next.incoming.voters.clone();
-        let heard = voters.iter().copied().filter(|id| heard(*id)).collect();
-        Err(MemberError::WouldLoseQuorum { voters, heard })
-    }
-
     /// If the available voters form no quorum without `id`, the other voters that are unavailable.
     /// Drained ones count as such, since their operators may stop them.
-    fn missing_without(&self, now: Time, id: ReplicaId) -> Option<BTreeMap<ReplicaId, String>> {
+    fn missing_without(
+        &self,
+        id: ReplicaId,
+        is_available: impl Fn(ReplicaId) -> bool,
+    ) -> Option<BTreeMap<ReplicaId, String>> {
         let configuration = self.configuration();
-        let heard = self.heard(now);
-        let stays = |voter| voter != id && heard(voter) && !configuration.is_drained(voter);
+        let stays = |voter| voter != id && is_available(voter) && !configuration.is_drained(voter);
         if configuration.has_commit_quorum(stays) && configuration.has_election_quorum(stays) {
             return None;
         }

@@ -17,6 +17,7 @@ use crate::congestion::Congestion;
 use crate::lease::{Leases, Logged};
 use crate::output::Output;
 use crate::pending::{Confirming, Origin, Queued};
+use crate::members::ChangeCall;
 use crate::planning::Planning;
 use crate::renewal::Renewal;
 use crate::replica::Replica;
@@ -232,6 +233,7 @@ impl Replica {
         self.advance(now, orders);
         self.spread(now, orders);
         self.plan(now, orders, out);
+        self.finish_probes(now, orders, out);
         self.follow_policies(now, orders);
         self.raise_level(now, orders);
     }
@@ -346,7 +348,12 @@ impl Replica {
                     self.pending.answer(origin, response, out);
                 }
                 Request::ChangeMembers { change, dry_run } => {
-                    self.change_members(now, origin, &change, dry_run, orders, out);
+                    let call = ChangeCall {
+                        origin,
+                        change,
+                        dry_run,
+                    };
+                    self.change_members(now, call, orders, out);
                 }
             }
         }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use quorate_consensus::{
     Configuration, MemberChange, MemberError, Output as Order, Standing, VOTERS_MAX,
 };
-use quorate_coord::Envelope;
-use quorate_types::{ConfigEpoch, Time};
+use quorate_coord::{Command, Envelope};
+use quorate_types::{ConfigEpoch, LogIndex, Time};
 
 use crate::call::{MembersRefused, Refusal, RefusedBecause, Request, Response};
 use crate::output::Output;
@@ -17,12 +17,35 @@ use crate::replica::Replica;
 
 /// How often the leader checks whether a policy requires a change.
 const POLICY_INTERVAL: Duration = Duration::from_millis(100);
+/// How long the voters that a change needs get to store its probe.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Each step checks every waiting probe, so they must be few.
+const PROBES_MAX: usize = 16;
+
+/// A client's call for a change.
+#[derive(Debug)]
+pub(crate) struct ChangeCall {
+    pub(crate) origin: Origin,
+    pub(crate) change: Box<MemberChange>,
+    pub(crate) dry_run: bool,
+}
+
+/// A call that waits until the voters that it needs have stored a new entry. Nothing else shows a
+/// hung disk in an idle cluster, and a change that lacks its quorum cannot be undone.
+#[derive(Debug)]
+struct Probe {
+    call: ChangeCall,
+    index: LogIndex,
+    deadline: Time,
+}
 
 /// A replica's memory of membership changes.
 #[derive(Debug, Default)]
 pub(crate) struct Membership {
     /// The configuration last reported to the server, and whether it was committed.
     told: Option<(Arc<Configuration>, bool)>,
+    /// At the leader: calls whose change has not begun.
+    probes: Vec<Probe>,
     /// At the leader: calls that wait for a version of the membership.
     waiting: Vec<(ConfigEpoch, Origin)>,
     /// At the leader: when to check policies next.
@@ -30,21 +53,72 @@ pub(crate) struct Membership {
 }
 
 impl Replica {
-    /// Starts a change that a client requested, or returns its result in advance.
+    /// Takes a client's call for a change. If that depends on voters' disks, probes them first.
     pub(crate) fn change_members(
         &mut self,
         now: Time,
-        origin: Origin,
-        change: &MemberChange,
-        dry_run: bool,
+        call: ChangeCall,
         orders: &mut Vec<Order<Envelope>>,
         out: &mut Vec<Output>,
     ) {
+        let next = self.last_index().next();
+        if self.lacks_disks(now, &call.change, next).is_none() {
+            return self.begin_change(now, &call, orders, out);
+        }
+        let probed = if self.membership.probes.len() < PROBES_MAX {
+            self.propose_own(now, Command::Advance, orders)
+        } else {
+            Err(Refusal::Overloaded {
+                retry_after_ms: 100,
+            })
+        };
+        match probed {
+            Ok(index) => self.membership.probes.push(Probe {
+                call,
+                index,
+                deadline: now + PROBE_TIMEOUT,
+            }),
+            Err(refusal) => (self.pending).answer(call.origin, Response::Refused(refusal), out),
+        }
+    }
+
+    /// Begins the changes whose probes are stored, and refuses those that have waited too long.
+    pub(crate) fn finish_probes(
+        &mut self,
+        now: Time,
+        orders: &mut Vec<Order<Envelope>>,
+        out: &mut Vec<Output>,
+    ) {
+        for probe in std::mem::take(&mut self.membership.probes) {
+            match self.lacks_disks(now, &probe.call.change, probe.index) {
+                None => self.begin_change(now, &probe.call, orders, out),
+                Some(_) if now < probe.deadline => self.membership.probes.push(probe),
+                Some(error) => self.pending.answer(probe.call.origin, refused(&error), out),
+            }
+        }
+    }
+
+    /// The refusal of a change that lacks nothing but voters that have stored entry `index`.
+    fn lacks_disks(&self, now: Time, change: &MemberChange, index: LogIndex) -> Option<MemberError> {
+        self.consensus.plan_members(now, change).ok()?;
+        let holding = self.consensus.plan_members_holding(now, change, index);
+        holding.err()
+    }
+
+    /// Starts a change, or returns its result in advance.
+    fn begin_change(
+        &mut self,
+        now: Time,
+        call: &ChangeCall,
+        orders: &mut Vec<Order<Envelope>>,
+        out: &mut Vec<Output>,
+    ) {
+        let (origin, change) = (call.origin, &*call.change);
         if let Some(response) = self.already_so(change) {
             self.pending.answer(origin, response, out);
             return;
         }
-        if dry_run {
+        if call.dry_run {
             let response = match self.consensus.plan_members(now, change) {
                 Ok(next) if next.is_joint() => Response::Members(Arc::new(next.settled())),
                 Ok(next) => Response::Members(Arc::new(next)),
@@ -158,6 +232,10 @@ impl Replica {
     pub(crate) fn forget_waiting(&mut self, out: &mut Vec<Output>) {
         for (_, origin) in std::mem::take(&mut self.membership.waiting) {
             self.pending.answer(origin, Response::Unknown, out);
+        }
+        for Probe { call, .. } in std::mem::take(&mut self.membership.probes) {
+            let refusal = Response::Refused(Refusal::NotLeader { leader: None });
+            self.pending.answer(call.origin, refusal, out);
         }
     }
 

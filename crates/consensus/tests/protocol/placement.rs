@@ -230,7 +230,7 @@ fn a_drain_that_would_lose_the_quorum_names_who_is_silent_unless_it_is_forced() 
     let refused = change(&mut cluster, &drain(2)).unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "stopping member 2 now would lose the quorum: voter 3 does not answer, or is drained"
+        "stopping member 2 now would lose the quorum: voter 3 does not answer, does not store entries, or is drained"
     );
     // Changing an address is refused, too: nobody could correct a wrong one without a quorum.
     let id = ReplicaId(2);

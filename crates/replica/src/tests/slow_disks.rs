@@ -284,6 +284,34 @@ fn a_drained_leader_passes_over_a_preferred_voter_that_always_lags() {
     assert_ne!(cluster.leader(), leader);
 }
 
+#[test]
+fn no_voter_may_go_while_the_quorum_would_need_a_hung_disk() {
+    for (times, dry_run) in [([5, 3_600_000, 5], false), ([3_600_000, 600, 600], true)] {
+        let mut cluster = Cluster::with_sync_times(times);
+        let leader = cluster.leader();
+        let with_time = |time| {
+            let mut disks = cluster.slow_disks.iter();
+            *disks.rfind(|(id, it)| it.sync_time == ms(time) && (**id != leader || time > 600)).unwrap().0
+        };
+        let (hung, sound) = (with_time(3_600_000), with_time(times[2]));
+        for id in [sound, hung] {
+            let is_forced = false;
+            for change in [MemberChange::Drain { id, is_forced }, MemberChange::Remove { id }] {
+                let change = Box::new(change);
+                let call = cluster.call(leader, Request::ChangeMembers { change, dry_run });
+                cluster.run_with_syncs(4_000);
+                match &cluster.answers[&call] {
+                    Response::Members(_) if id == hung => {}
+                    Response::MembersRefused(it) if id == sound => {
+                        assert_eq!(it.because, crate::RefusedBecause::QuorumLost);
+                    }
+                    other => panic!("{times:?} {id}: {other:?}"),
+                }
+            }
+        }
+    }
+}
+
 /// Cuts off the leader of each cluster in which every follower's disk is fast, slow or in between.
 fn elect_with_each_mix_of_disks<const N: usize>(slow_ms: u64) {
     let mut failures = Vec::new();
