@@ -186,6 +186,11 @@ impl Response {
 }
 
 impl Request {
+    /// Whether only the table of request ids keeps its retries from taking effect again.
+    pub(crate) fn has_request_id(&self) -> bool {
+        matches!(self, Self::Propose(it) if matches!(it.request, RequestKey::Caller(_)))
+    }
+
     /// The feature level that the request needs.
     #[must_use]
     pub fn feature_level(&self) -> FeatureLevel {

@@ -99,7 +99,12 @@ impl Replica {
     }
 
     /// The refusal of a change that lacks nothing but voters that have stored entry `index`.
-    fn lacks_disks(&self, now: Time, change: &MemberChange, index: LogIndex) -> Option<MemberError> {
+    fn lacks_disks(
+        &self,
+        now: Time,
+        change: &MemberChange,
+        index: LogIndex,
+    ) -> Option<MemberError> {
         self.consensus.plan_members(now, change).ok()?;
         let holding = self.consensus.plan_members_holding(now, change, index);
         holding.err()

@@ -100,6 +100,16 @@ pub enum PeerMessage {
         /// A hash, or an encoded item, for each number.
         pieces: Vec<Vec<u8>>,
     },
+    /// Like [`Forward`](Self::Forward), for calls among which one has a request id. The leader can
+    /// tell whether it may have applied and forgotten a retry while this message was delayed.
+    ForwardAfter {
+        /// The sender's [`State::requests_applied`](quorate_coord::State::requests_applied).
+        requests_applied: u64,
+        /// The sender's process.
+        incarnation: u64,
+        /// The calls.
+        calls: Vec<(CallId, Request)>,
+    },
 }
 
 /// A part of the record.
@@ -159,6 +169,11 @@ enum Content {
         first: u64,
         pieces: Vec<Vec<u8>>,
     },
+    ForwardAfter {
+        requests_applied: u64,
+        incarnation: u64,
+        calls: Vec<(CallId, Request)>,
+    },
 }
 
 /// Bytes never decode to this.
@@ -193,6 +208,15 @@ fn not_relayed<'de, D: Deserializer<'de>>(from: D) -> Result<Box<PeerMessage>, D
             from,
             first,
             pieces,
+        },
+        Content::ForwardAfter {
+            requests_applied,
+            incarnation,
+            calls,
+        } => PeerMessage::ForwardAfter {
+            requests_applied,
+            incarnation,
+            calls,
         },
     };
     Ok(Box::new(message))
@@ -246,7 +270,8 @@ impl PeerMessage {
                 levels.max().unwrap_or(FEATURE_LEVEL_FIRST)
             }
             Self::Relayed { message, .. } => message.feature_level(),
-            Self::AskForRecord {
+            Self::ForwardAfter { .. }
+            | Self::AskForRecord {
                 part: RecordPart::Copied,
                 ..
             }
@@ -288,7 +313,7 @@ impl PeerMessage {
                 Lane::Bulk
             }
             Self::Record { .. } => Lane::Bulk,
-            Self::Forward { calls, .. }
+            Self::Forward { calls, .. } | Self::ForwardAfter { calls, .. }
                 if is_large(calls.iter().map(|(_, request)| request.size_bytes())) =>
             {
                 Lane::Log
@@ -307,7 +332,10 @@ impl PeerMessage {
             | Self::Vote { .. }
             | Self::Key(_)
             | Self::AskForRecord { .. } => Lane::Vital,
-            Self::Consensus(_) | Self::Forward { .. } | Self::Answers { .. } => Lane::Vital,
+            Self::Consensus(_)
+            | Self::Forward { .. }
+            | Self::ForwardAfter { .. }
+            | Self::Answers { .. } => Lane::Vital,
         }
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_consensus::RoundId;
+use quorate_coord::State;
 use quorate_types::{LogIndex, ReplicaId, SessionKey, Time};
 
 use crate::call::{CallId, Request, Response};
@@ -194,6 +195,7 @@ impl Pending {
         &mut self,
         leader: Option<ReplicaId>,
         incarnation: u64,
+        state: &State,
         out: &mut Vec<Output>,
     ) {
         for ((to, incarnation), answers) in std::mem::take(&mut self.answers) {
@@ -222,10 +224,18 @@ impl Pending {
                 |(_, request)| matches!(request, Request::KeepAlive { .. }),
                 |(_, request)| request.size_bytes(),
                 |calls| {
-                    out.push(Output::Send {
-                        to,
-                        message: PeerMessage::Forward { incarnation, calls },
-                    });
+                    let message = if state.has_planners()
+                        && calls.iter().any(|(_, request)| request.has_request_id())
+                    {
+                        PeerMessage::ForwardAfter {
+                            requests_applied: state.requests_applied(),
+                            incarnation,
+                            calls,
+                        }
+                    } else {
+                        PeerMessage::Forward { incarnation, calls }
+                    };
+                    out.push(Output::Send { to, message });
                 },
             );
         }

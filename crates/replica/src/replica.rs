@@ -208,7 +208,7 @@ impl Replica {
         self.name_entry(now, out);
         self.time_out_calls(now, out);
         self.pending
-            .flush(self.known_leader, self.config.incarnation, out);
+            .flush(self.known_leader, self.config.incarnation, &self.state, out);
         self.maybe_snapshot(now, out);
         self.tell_configuration(out);
         self.tell_key(now, out);
@@ -347,22 +347,15 @@ impl Replica {
             }
             PeerMessage::Key(key) => self.on_key(from, key),
             PeerMessage::Forward { incarnation, calls } => {
-                for (call, request) in calls {
-                    if !self.taken.take(from, incarnation, call, &request) {
-                        // The server that proposed it first answers it.
-                        continue;
-                    }
-                    self.take_call(
-                        now,
-                        Origin::Peer {
-                            replica: from,
-                            incarnation,
-                            call,
-                        },
-                        request,
-                        out,
-                    );
-                }
+                self.on_forward(now, (from, incarnation), calls, false, out);
+            }
+            PeerMessage::ForwardAfter {
+                requests_applied,
+                incarnation,
+                calls,
+            } => {
+                let is_late = self.state.may_forget_requests_after(requests_applied);
+                self.on_forward(now, (from, incarnation), calls, is_late, out);
             }
             PeerMessage::Answers {
                 incarnation,
@@ -386,6 +379,36 @@ impl Replica {
             PeerMessage::Relayed { .. } => {}
             // For the server's files.
             PeerMessage::AskForRecord { .. } | PeerMessage::Record { .. } => {}
+        }
+    }
+
+    /// Takes a peer's calls. If they are late, those with a request id may have been applied.
+    fn on_forward(
+        &mut self,
+        now: Time,
+        (replica, incarnation): (ReplicaId, u64),
+        calls: Vec<(CallId, Request)>,
+        is_late: bool,
+        out: &mut Vec<Output>,
+    ) {
+        for (call, request) in calls {
+            if !self.taken.take(replica, incarnation, call, &request) {
+                // The server that proposed it first answers it.
+                continue;
+            }
+            let origin = Origin::Peer {
+                replica,
+                incarnation,
+                call,
+            };
+            if is_late && request.has_request_id() {
+                let refusal = Refusal::Overloaded {
+                    retry_after_ms: 100,
+                };
+                self.pending.answer(origin, Response::Refused(refusal), out);
+            } else {
+                self.take_call(now, origin, request, out);
+            }
         }
     }
 

@@ -4,6 +4,7 @@
 mod ballots;
 mod cluster;
 mod comparison;
+mod forwarding;
 mod large;
 mod levels;
 mod members;

@@ -108,7 +108,9 @@ impl World {
                     } if *target == replica.id() => message,
                     other => other,
                 };
-                let PeerMessage::Forward { calls, .. } = said else {
+                let (PeerMessage::Forward { calls, .. } | PeerMessage::ForwardAfter { calls, .. }) =
+                    said
+                else {
                     return;
                 };
                 calls

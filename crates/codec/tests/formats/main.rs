@@ -303,6 +303,18 @@ fn signed_votes_and_parts_of_the_record_are_written_and_read_as_ever() {
     }
 }
 
+#[test]
+fn a_forward_that_names_the_applied_requests_needs_format_6_and_can_be_relayed() {
+    let message = PeerMessage::ForwardAfter {
+        requests_applied: 9,
+        incarnation: 7,
+        calls: Vec::new(),
+    };
+    assert_eq!(hex(&encode_peer(&message)), hex(&[6, 11, 9, 7, 0]));
+    let relayed = message.relayed(ReplicaId(3), ReplicaId(1));
+    assert_eq!(decode_peer(&encode_peer(&relayed)), Ok(relayed));
+}
+
 fn two_approvals() -> AccessChange {
     AccessChange::Require {
         action: Action::ChangeAccess,

@@ -176,6 +176,24 @@ impl State {
         age_ms >= kept_ms.max(DEDUP_KEPT_MS_MIN)
     }
 
+    /// How many requests without a session have ever been remembered.
+    #[must_use]
+    pub fn requests_applied(&self) -> u64 {
+        self.sessions.dedup.serial_last
+    }
+
+    /// Whether a request after the first `count` is forgotten, or may be before a command that is
+    /// proposed at this moment is applied.
+    #[must_use]
+    pub fn may_forget_requests_after(&self, count: u64) -> bool {
+        let dedup = &self.sessions.dedup;
+        count < dedup.serial_last
+            && dedup.by_age.get(&(count + 1)).is_none_or(|id| {
+                let age_ms = self.cluster_time.ms_since(dedup.entries[id].at);
+                self.may_have_forgotten_request(age_ms + DEDUP_KEPT_MS_MIN / 2)
+            })
+    }
+
     /// Looks up whether a request was applied before.
     pub(crate) fn recall(&mut self, request: &RequestKey) -> Recall {
         match request {

@@ -291,12 +291,18 @@ fn no_voter_may_go_while_the_quorum_would_need_a_hung_disk() {
         let leader = cluster.leader();
         let with_time = |time| {
             let mut disks = cluster.slow_disks.iter();
-            *disks.rfind(|(id, it)| it.sync_time == ms(time) && (**id != leader || time > 600)).unwrap().0
+            *disks
+                .rfind(|(id, it)| it.sync_time == ms(time) && (**id != leader || time > 600))
+                .unwrap()
+                .0
         };
         let (hung, sound) = (with_time(3_600_000), with_time(times[2]));
         for id in [sound, hung] {
             let is_forced = false;
-            for change in [MemberChange::Drain { id, is_forced }, MemberChange::Remove { id }] {
+            for change in [
+                MemberChange::Drain { id, is_forced },
+                MemberChange::Remove { id },
+            ] {
                 let change = Box::new(change);
                 let call = cluster.call(leader, Request::ChangeMembers { change, dry_run });
                 cluster.run_with_syncs(4_000);

@@ -66,7 +66,9 @@ impl Link {
         if !queue.open {
             if matches!(
                 message,
-                PeerMessage::Forward { .. } | PeerMessage::Answers { .. }
+                PeerMessage::Forward { .. }
+                    | PeerMessage::ForwardAfter { .. }
+                    | PeerMessage::Answers { .. }
             ) {
                 if queue.early.len() == EARLY_MAX {
                     queue.early.pop_front();
