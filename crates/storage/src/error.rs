@@ -222,9 +222,9 @@ impl StorageError {
             Self::NotInitialized { .. } => {
                 Some("check --data-dir, or initialize it by bootstrapping or joining a cluster")
             }
-            Self::IdentityMissing { .. } => {
-                Some("check --data-dir; use an empty directory for a new member")
-            }
+            Self::IdentityMissing { .. } => Some(
+                "check --data-dir; use an empty directory for a new member, or to repeat a restore that was interrupted",
+            ),
             Self::PeerChanged { .. } => Some(
                 "a member that lost its disk comes back under a new id: remove the old one and add a new one",
             ),
