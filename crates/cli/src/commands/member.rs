@@ -177,7 +177,7 @@ impl MemberArgs {
             Verb::Drain(args) => return args.run(context, &client).await,
             _ => {}
         }
-        let status = client.status().await?;
+        let status = client.current_status().await?;
         let step = self.step(&status)?;
         let planned = client.change_members(step.change.clone(), true).await?;
         if step.careful.dry_run {

@@ -554,7 +554,11 @@ impl TransferLeaderArgs {
         let status = client.status().await?;
         let to = match &self.to {
             None => None,
-            Some(text) => Some(self.find(&status, text)?),
+            // A handover must work while reads stall, so only an unknown name waits for one.
+            Some(text) => Some(match self.find(&status, text) {
+                Ok(id) => id,
+                Err(_) => self.find(&client.current_status().await?, text)?,
+            }),
         };
         let target = to.map_or_else(
             || "the most advanced server".to_owned(),

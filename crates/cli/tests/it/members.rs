@@ -602,3 +602,26 @@ fn a_log_fetched_from_two_witnesses_is_compacted_without_a_further_snapshot() {
         (snapshot > 80).then(|| assert!(entries < 60, "{entries} entries"))
     });
 }
+
+#[test]
+fn a_server_that_has_missed_a_new_member_does_not_deny_it() {
+    let mut growing = Growing::start(1);
+    growing.cluster.kill_server(0);
+    let (client, peer) = growing.spare_ports[0];
+    let (peer, client) = (format!("127.0.0.1:{peer}"), format!("127.0.0.1:{client}"));
+    growing.step(&["member", "add", "n4", &peer, &client]);
+    let cluster = &mut growing.cluster;
+    (1..3).for_each(|it| cluster.kill_server(it));
+    cluster.start_server(0);
+    eventually("the server answers", || {
+        (cluster.run(&["member", "list", "--timeout", "2s"]).code == 0).then_some(())
+    });
+    for command in [
+        &["member", "remove", "n4"][..],
+        &["member", "drain", "n4"],
+        &["transfer-leader", "--to", "n4"],
+    ] {
+        let said = cluster.run(&[command, &["--yes", "--timeout", "1s"]].concat());
+        said.fails(5, "read the status");
+    }
+}

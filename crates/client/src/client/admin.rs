@@ -372,6 +372,22 @@ impl Client {
         .await
     }
 
+    /// Reads the status of a server that has applied everything committed before this call. Use it
+    /// to decide on members: a server that lags or is cut off may list former ones.
+    ///
+    /// # Errors
+    /// `Retry`: no such server answered in time.
+    pub async fn current_status(&self) -> Result<ServerStatus, Error> {
+        self.read("read the status", |api, timeout| async move {
+            // A small linearizable read. The oldest servers do not know it.
+            match api.list_keys(ListKeys::default(), timeout).await {
+                Err(error) if error.kind != ApiErrorKind::Invalid => Err(error),
+                _ => api.status(timeout).await,
+            }
+        })
+        .await
+    }
+
     /// Reads the problems that need an operator, of the server that answers. To ask a particular
     /// server, use a client with that endpoint alone.
     ///

@@ -37,7 +37,7 @@ struct Drained {
 
 impl DrainArgs {
     pub(super) async fn run(&self, context: &Context, client: &Client) -> anyhow::Result<u8> {
-        let status = client.status().await?;
+        let status = client.current_status().await?;
         let member = find(&status, &self.member)?;
         let (id, name, was_drained) = (member.id, called(member), member.drained);
         let drain =

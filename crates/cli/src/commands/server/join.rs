@@ -45,7 +45,15 @@ pub(super) async fn is_founder(config: &ServerConfig, context: &Context) -> anyh
 pub(super) async fn join(config: &ServerConfig, context: &Context) -> anyhow::Result<Joined> {
     let before = quorate_server::identity_in(&config.data_dir)?;
     let client = client(config, context)?;
-    let asked = tokio::time::timeout(ASK_TIMEOUT, client.status()).await;
+    // A server that lags may list this name with a former id, which would be stored for good.
+    let current = match before {
+        None => (tokio::time::timeout(ASK_TIMEOUT, client.current_status()).await).ok(),
+        Some(_) => None,
+    };
+    let asked = match current {
+        Some(Ok(status)) => Ok(Ok(status)),
+        _ => tokio::time::timeout(ASK_TIMEOUT, client.status()).await,
+    };
     let status = match (asked, &before) {
         (Ok(Ok(status)), _) => status,
         (failed, Some(before)) => {
