@@ -235,6 +235,14 @@ pub enum MemberError {
         /// Those that are available.
         heard: BTreeSet<ReplicaId>,
     },
+    /// End the drain first.
+    #[error(
+        "the quorum would then need member {id}, which is drained and may be stopped: undrain it first"
+    )]
+    NeedsDrained {
+        /// The drained voter.
+        id: ReplicaId,
+    },
     /// Bring the silent voters back first, or accept that writes stop.
     #[error("stopping member {id} now would lose the quorum: {}", silence(silent))]
     StopLosesQuorum {
@@ -558,8 +566,27 @@ impl Configuration {
         Ok(())
     }
 
+    fn has_both_quorums(&self, counts: impl Fn(ReplicaId) -> bool) -> bool {
+        self.has_commit_quorum(&counts) && self.has_election_quorum(&counts)
+    }
+
+    /// Keeps the promise that drained voters are safe to stop, unless a drain was forced.
+    fn check_drains(
+        &self,
+        next: &Self,
+        is_available: impl Fn(ReplicaId) -> bool,
+    ) -> Result<(), MemberError> {
+        let next = next.settled();
+        let is_kept = next.has_both_quorums(|id| is_available(id) && !next.is_drained(id));
+        let was_promised = self.has_both_quorums(|id| !self.is_drained(id));
+        match next.voters().into_iter().find(|id| next.is_drained(*id)) {
+            Some(id) if was_promised && !is_kept => Err(MemberError::NeedsDrained { id }),
+            _ => Ok(()),
+        }
+    }
+
     fn check_quorum(&self, is_available: impl Fn(ReplicaId) -> bool) -> Result<(), MemberError> {
-        if self.has_commit_quorum(&is_available) && self.has_election_quorum(&is_available) {
+        if self.has_both_quorums(&is_available) {
             return Ok(());
         }
         let voters = self.incoming.voters.clone();
@@ -674,6 +701,7 @@ impl<C: Payload> Consensus<C> {
         }
         if next.is_joint() {
             next.check_quorum(is_available)?;
+            current.check_drains(&next, is_available)?;
             self.check_witnesses(&next)?;
         }
         Ok(next)
@@ -731,7 +759,7 @@ impl<C: Payload> Consensus<C> {
     ) -> Option<BTreeMap<ReplicaId, String>> {
         let configuration = self.configuration();
         let stays = |voter| voter != id && is_available(voter) && !configuration.is_drained(voter);
-        if configuration.has_commit_quorum(stays) && configuration.has_election_quorum(stays) {
+        if configuration.has_both_quorums(stays) {
             return None;
         }
         let name = |id| configuration.members.get(&id).map(|of| of.name.clone());

@@ -234,7 +234,7 @@ impl Replica {
         self.spread(now, orders);
         self.plan(now, orders, out);
         self.finish_probes(now, orders, out);
-        self.follow_policies(now, orders);
+        self.follow_policies(now, orders, out);
         self.raise_level(now, orders);
     }
 
@@ -349,7 +349,7 @@ impl Replica {
                 }
                 Request::ChangeMembers { change, dry_run } => {
                     let call = ChangeCall {
-                        origin,
+                        origin: Some(origin),
                         change,
                         dry_run,
                     };

@@ -17,15 +17,14 @@ use crate::replica::Replica;
 
 /// How often the leader checks whether a policy requires a change.
 const POLICY_INTERVAL: Duration = Duration::from_millis(100);
-/// How long the voters that a change needs get to store its probe.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Each step checks every waiting probe, so they must be few.
 const PROBES_MAX: usize = 16;
 
-/// A client's call for a change.
+/// A request for a change.
 #[derive(Debug)]
 pub(crate) struct ChangeCall {
-    pub(crate) origin: Origin,
+    /// `None` for one of the leader's policies.
+    pub(crate) origin: Option<Origin>,
     pub(crate) change: Box<MemberChange>,
     pub(crate) dry_run: bool,
 }
@@ -53,7 +52,7 @@ pub(crate) struct Membership {
 }
 
 impl Replica {
-    /// Takes a client's call for a change. If that depends on voters' disks, probes them first.
+    /// Takes a request for a change. If that depends on voters' disks, probes them first.
     pub(crate) fn change_members(
         &mut self,
         now: Time,
@@ -76,9 +75,10 @@ impl Replica {
             Ok(index) => self.membership.probes.push(Probe {
                 call,
                 index,
-                deadline: now + PROBE_TIMEOUT,
+                // A follower that has forwarded the call waits a little longer.
+                deadline: now + self.config.call_timeout / 2,
             }),
-            Err(refusal) => (self.pending).answer(call.origin, Response::Refused(refusal), out),
+            Err(refusal) => self.answer_change(&call, Response::Refused(refusal), out),
         }
     }
 
@@ -93,7 +93,7 @@ impl Replica {
             match self.lacks_disks(now, &probe.call.change, probe.index) {
                 None => self.begin_change(now, &probe.call, orders, out),
                 Some(_) if now < probe.deadline => self.membership.probes.push(probe),
-                Some(error) => self.pending.answer(probe.call.origin, refused(&error), out),
+                Some(error) => self.answer_change(&probe.call, refused(&error), out),
             }
         }
     }
@@ -105,9 +105,18 @@ impl Replica {
         change: &MemberChange,
         index: LogIndex,
     ) -> Option<MemberError> {
-        self.consensus.plan_members(now, change).ok()?;
-        let holding = self.consensus.plan_members_holding(now, change, index);
-        holding.err()
+        // A repeated drain changes nothing, but its success says that the member is safe to stop.
+        let refusal = |index| {
+            let planned = self.consensus.plan_members_holding(now, change, index);
+            planned.err().filter(|it| *it != MemberError::NoChange)
+        };
+        refusal(index).filter(|_| refusal(LogIndex::ZERO).is_none())
+    }
+
+    fn answer_change(&mut self, call: &ChangeCall, response: Response, out: &mut Vec<Output>) {
+        if let Some(origin) = call.origin {
+            self.pending.answer(origin, response, out);
+        }
     }
 
     /// Starts a change, or returns its result in advance.
@@ -118,10 +127,9 @@ impl Replica {
         orders: &mut Vec<Order<Envelope>>,
         out: &mut Vec<Output>,
     ) {
-        let (origin, change) = (call.origin, &*call.change);
+        let change = &*call.change;
         if let Some(response) = self.already_so(change) {
-            self.pending.answer(origin, response, out);
-            return;
+            return self.answer_change(call, response, out);
         }
         if call.dry_run {
             let response = match self.consensus.plan_members(now, change) {
@@ -129,8 +137,7 @@ impl Replica {
                 Ok(next) => Response::Members(Arc::new(next)),
                 Err(error) => self.refused(&error),
             };
-            self.pending.answer(origin, response, out);
-            return;
+            return self.answer_change(call, response, out);
         }
         let is_own_removal = matches!(change,
             MemberChange::Remove { id } | MemberChange::Replace { old: id, .. } if *id == self.id());
@@ -146,12 +153,9 @@ impl Replica {
             Ok((_, next)) => {
                 // A joint configuration is followed by the final one.
                 let epoch = ConfigEpoch(next.epoch.0 + u64::from(next.is_joint()));
-                self.membership.waiting.push((epoch, origin));
+                (self.membership.waiting).extend(call.origin.map(|origin| (epoch, origin)));
             }
-            Err(error) => {
-                let response = self.refused(&error);
-                self.pending.answer(origin, response, out);
-            }
+            Err(error) => self.answer_change(call, self.refused(&error), out),
         }
     }
 
@@ -240,7 +244,7 @@ impl Replica {
         }
         for Probe { call, .. } in std::mem::take(&mut self.membership.probes) {
             let refusal = Response::Refused(Refusal::NotLeader { leader: None });
-            self.pending.answer(call.origin, refusal, out);
+            self.answer_change(&call, refusal, out);
         }
     }
 
@@ -266,18 +270,29 @@ impl Replica {
 
     /// Promotes learners that were added for promotion, and replaces voters that are silent for too
     /// long, if configured.
-    pub(crate) fn follow_policies(&mut self, now: Time, orders: &mut Vec<Order<Envelope>>) {
+    pub(crate) fn follow_policies(
+        &mut self,
+        now: Time,
+        orders: &mut Vec<Order<Envelope>>,
+        out: &mut Vec<Output>,
+    ) {
         if now < self.membership.policy_at {
             return;
         }
         self.membership.policy_at = now + POLICY_INTERVAL;
         self.record_keys(now, orders);
-        let Some(change) = self.change_by_policy(now) else {
+        let is_probing = (self.membership.probes.iter()).any(|it| it.call.origin.is_none());
+        let Some(change) = self.change_by_policy(now).filter(|_| !is_probing) else {
             return;
+        };
+        let call = ChangeCall {
+            origin: None,
+            change: Box::new(change),
+            dry_run: false,
         };
         // If this is refused, the next check tries again: perhaps the learner is still behind, or
         // another change is in progress.
-        let _ = self.consensus.change_members(now, &change, orders);
+        self.change_members(now, call, orders, out);
     }
 
     fn change_by_policy(&self, now: Time) -> Option<MemberChange> {
@@ -345,6 +360,7 @@ fn refused(error: &MemberError) -> Response {
         | MemberError::Unheard { .. }
         | MemberError::BehindWitness { .. } => RefusedBecause::Behind,
         MemberError::WouldLoseQuorum { .. }
+        | MemberError::NeedsDrained { .. }
         | MemberError::StopLosesQuorum { .. }
         | MemberError::MoveRisksQuorum { .. } => RefusedBecause::QuorumLost,
         MemberError::NotAVoter { .. }

@@ -1,4 +1,4 @@
-//! Membership changes that a leader starts by itself.
+//! Membership changes, at a client's request or by the leader's policies.
 
 use quorate_consensus::{MemberChange, Standing};
 
@@ -29,16 +29,94 @@ fn votes(cluster: &Cluster, id: ReplicaId) -> bool {
     leader.configuration().is_voter(id)
 }
 
+pub(super) fn is_refused_for_quorum(response: &Response) -> bool {
+    matches!(response, Response::MembersRefused(it) if it.because == crate::RefusedBecause::QuorumLost)
+}
+
+/// Asks at a follower, which has the shorter deadline.
+fn change(cluster: &mut Cluster, change: MemberChange) -> Response {
+    let (change, dry_run) = (Box::new(change), false);
+    let call = cluster.call(
+        cluster.follower(),
+        Request::ChangeMembers { change, dry_run },
+    );
+    cluster.run(ms(3_000));
+    cluster.answers[&call].clone()
+}
+
+fn drain(id: ReplicaId) -> MemberChange {
+    let is_forced = false;
+    MemberChange::Drain { id, is_forced }
+}
+
+fn followers(cluster: &Cluster) -> [ReplicaId; 2] {
+    let ids = (1..=3).map(ReplicaId).filter(|it| *it != cluster.leader());
+    Vec::from_iter(ids).try_into().unwrap()
+}
+
+#[test]
+fn no_voter_may_go_while_the_quorum_would_need_a_hung_disk() {
+    let mut cluster = cluster();
+    let [sound, hung] = followers(&cluster);
+    cluster.stuck.insert(hung);
+    let remove = |id| MemberChange::Remove { id };
+    for refused in [drain(sound), remove(sound)] {
+        assert!(is_refused_for_quorum(&change(&mut cluster, refused)));
+    }
+    change(&mut cluster, remove(hung));
+    assert!(!votes(&cluster, hung));
+}
+
+#[test]
+fn a_drained_voter_stays_safe_to_stop_or_a_repeated_drain_is_refused() {
+    let mut cluster = cluster();
+    let [id, other] = followers(&cluster);
+    for _ in 0..2 {
+        assert!(matches!(
+            change(&mut cluster, drain(id)),
+            Response::Members(_)
+        ));
+    }
+    let removal = change(&mut cluster, MemberChange::Remove { id: other });
+    assert!(is_refused_for_quorum(&removal));
+    cluster.stuck.insert(other);
+    assert!(is_refused_for_quorum(&change(&mut cluster, drain(id))));
+}
+
+#[test]
+fn a_learner_with_a_hung_disk_is_not_promoted_if_the_quorum_would_need_it() {
+    let (voter, learner) = (ReplicaId(1), ReplicaId(2));
+    let mut cluster = Cluster::with(&Configuration {
+        epoch: ConfigEpoch(1),
+        incoming: VoterSet::majority(BTreeSet::from([voter])),
+        learners: BTreeSet::from([learner]),
+        members: [voter, learner].map(|id| (id, Member::default())).into(),
+        ..Configuration::default()
+    });
+    cluster.run(ms(2_000));
+    cluster.stuck.insert(learner);
+    let member = Member {
+        standing: Standing::Promoted,
+        ..Member::default()
+    };
+    change(
+        &mut cluster,
+        MemberChange::Update {
+            id: learner,
+            member,
+        },
+    );
+    let members = &cluster.replicas[&voter].configuration().members;
+    assert_eq!(members[&learner].standing, Standing::Promoted);
+    assert!(!votes(&cluster, learner));
+}
+
 #[test]
 fn a_spare_takes_the_place_of_a_silent_voter_but_not_of_one_that_is_drained() {
     let mut cluster = cluster();
     let (leader, silent) = (cluster.leader(), cluster.follower());
-    let change = MemberChange::Drain {
-        id: silent,
-        is_forced: false,
-    };
     let drain = Request::ChangeMembers {
-        change: Box::new(change),
+        change: Box::new(drain(silent)),
         dry_run: false,
     };
     assert!(matches!(cluster.ask(leader, drain), Response::Members(_)));

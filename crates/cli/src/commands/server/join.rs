@@ -8,6 +8,7 @@ use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls, ErrorKind
 use quorate_server::config::InitialMember;
 use quorate_server::{Joined, ServerConfig};
 
+use crate::commands::status::ASK_MAX;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::input;
@@ -27,7 +28,10 @@ pub(super) async fn is_founder(config: &ServerConfig, context: &Context) -> anyh
     }
     let client = client(config, context)?;
     match tokio::time::timeout(ASK_TIMEOUT, client.status()).await {
-        Ok(Ok(status)) => Ok(status.members.iter().any(|it| it.id == founder.id)),
+        Ok(Ok(status)) => {
+            let members = newest(&client, status).await.members;
+            Ok(members.iter().any(|it| it.id == founder.id))
+        }
         // Do not assume that this is a founder: that identity would be stored for good.
         Ok(Err(error)) if *error.kind() == ErrorKind::Denied => {
             let message = format!("ask the members in --join: {error}");
@@ -45,17 +49,10 @@ pub(super) async fn is_founder(config: &ServerConfig, context: &Context) -> anyh
 pub(super) async fn join(config: &ServerConfig, context: &Context) -> anyhow::Result<Joined> {
     let before = quorate_server::identity_in(&config.data_dir)?;
     let client = client(config, context)?;
-    // A server that lags may list this name with a former id, which would be stored for good.
-    let current = match before {
-        None => (tokio::time::timeout(ASK_TIMEOUT, client.current_status()).await).ok(),
-        Some(_) => None,
-    };
-    let asked = match current {
-        Some(Ok(status)) => Ok(Ok(status)),
-        _ => tokio::time::timeout(ASK_TIMEOUT, client.status()).await,
-    };
+    let asked = tokio::time::timeout(ASK_TIMEOUT, client.status()).await;
     let status = match (asked, &before) {
-        (Ok(Ok(status)), _) => status,
+        (Ok(Ok(status)), Some(_)) => status,
+        (Ok(Ok(status)), None) => newest(&client, status).await,
         (failed, Some(before)) => {
             let why = match failed {
                 Ok(Err(error)) => format!("{:#}", anyhow::Error::new(error)),
@@ -128,6 +125,17 @@ pub(super) async fn join(config: &ServerConfig, context: &Context) -> anyhow::Re
         id: own.id,
         members,
     })
+}
+
+/// The status with the newest membership. A server that lags may list this server's name with a
+/// former id, which would be stored for good.
+async fn newest(client: &Client, first: ServerStatus) -> ServerStatus {
+    let answers = client.status_of_all(ASK_MAX).await.into_iter();
+    let version = |it: &ServerStatus| (it.cluster_epoch, it.config_epoch);
+    (answers.filter_map(|(_, answer)| answer.ok()))
+        .filter(|it| it.cluster == first.cluster && version(it) > version(&first))
+        .max_by_key(version)
+        .unwrap_or(first)
 }
 
 /// This server's entry: by its id, by its name, or the only one without a name.
