@@ -1,6 +1,6 @@
 //! The log of commands that keep running.
 
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
@@ -17,7 +17,13 @@ const LOG_LINES_MAX: usize = 8_192;
 
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
-static NOTES: OnceLock<NonBlocking> = OnceLock::new();
+static QUEUES: OnceLock<Queues> = OnceLock::new();
+
+#[derive(Clone, Debug)]
+pub(crate) struct Queues {
+    pub(crate) output: NonBlocking,
+    pub(crate) notes: NonBlocking,
+}
 
 /// Writes the waiting lines when it is dropped.
 pub(crate) struct Log(Option<WorkerGuard>);
@@ -52,7 +58,7 @@ pub(crate) fn start(filter: &str, format: Format) -> anyhow::Result<Log> {
         Failure::usage(format!("`log_filter` is `{filter}`: {error}"))
             .with_hint("write a level (error, warn, info, debug) or module=level pairs")
     })?;
-    let (writer, log) = queued_stderr();
+    let (writer, log) = queued(std::io::stderr());
     let lines = tracing_subscriber::fmt()
         .log_internal_errors(false)
         .with_env_filter(filter)
@@ -73,21 +79,22 @@ pub(crate) fn start_for_client() -> anyhow::Result<Log> {
     start(filter, Format::Table)
 }
 
-/// Writes [notes](crate::output::note) through a queue until the result is dropped, so that
-/// `contend` and `lock` do not block on a standard error that nobody reads.
-pub(crate) fn queue_notes() -> Log {
-    let (writer, log) = queued_stderr();
-    NOTES.set(writer).expect("notes are queued once");
-    log
+/// Writes output and [notes](crate::output::note) through queues until the result is dropped, so
+/// that a command that holds a lease does not block on a pipe that nobody reads.
+pub(crate) fn queue_output() -> [Log; 2] {
+    let (output, output_log) = queued(std::io::stdout());
+    let (notes, notes_log) = queued(std::io::stderr());
+    (QUEUES.set(Queues { output, notes })).expect("output is queued once");
+    [output_log, notes_log]
 }
 
-pub(crate) fn queued_notes() -> Option<NonBlocking> {
-    NOTES.get().cloned()
+pub(crate) fn queues() -> Option<Queues> {
+    QUEUES.get().cloned()
 }
 
-fn queued_stderr() -> (NonBlocking, Log) {
+fn queued(to: impl Write + Send + 'static) -> (NonBlocking, Log) {
     let (writer, guard) = NonBlockingBuilder::default()
         .buffered_lines_limit(LOG_LINES_MAX)
-        .finish(std::io::stderr());
+        .finish(to);
     (writer, Log(Some(guard)))
 }

@@ -37,8 +37,12 @@ const ERROR_OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);
 fn main() -> ExitCode {
     let cli = args::parse();
     let is_service = matches!(cli.command, Command::Server(_) | Command::Agent(_));
-    let is_holder = matches!(cli.command, Command::Contend(_) | Command::Lock(_));
-    let _notes = is_holder.then(logging::queue_notes);
+    let is_holder = match &cli.command {
+        Command::Contend(_) | Command::Lock(_) => true,
+        Command::Lease(lease) => lease.is_keep_alive(),
+        _ => false,
+    };
+    let _queues = is_holder.then(logging::queue_output);
     match run(cli) {
         Ok(code) => ExitCode::from(code),
         Err(error) => {

@@ -1,6 +1,7 @@
 //! Output of commands: a table that fits the terminal, or JSON for scripts.
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::ValueEnum;
 use quorate_text::{is_unprintable, printable};
@@ -112,19 +113,29 @@ fn terminal_width() -> Option<usize> {
         .filter(|width| *width > 0)
 }
 
-/// Prints text. If the reader has gone (`| head`), the process exits with code 0.
+static EXITS_WHEN_UNREAD: AtomicBool = AtomicBool::new(false);
+
+/// Makes this process exit with code 0 once its reader has gone (`| head`). Only for commands that
+/// do nothing but print: others must finish their work, and report its outcome.
+pub(crate) fn exit_when_unread() {
+    EXITS_WHEN_UNREAD.store(true, Ordering::Relaxed);
+}
+
+/// Prints text, or drops it if the reader has gone.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     bytes(text.as_bytes())
 }
 
 /// Prints bytes, with the same handling of a closed pipe.
 pub(crate) fn bytes(bytes: &[u8]) -> anyhow::Result<()> {
-    match io::stdout()
-        .write_all(bytes)
-        .and_then(|()| io::stdout().flush())
-    {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
-        other => Ok(other?),
+    let written = match crate::logging::queues() {
+        Some(mut queues) => queues.output.write_all(bytes),
+        None => (io::stdout().write_all(bytes)).and_then(|()| io::stdout().flush()),
+    };
+    match written {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+        Err(_) if EXITS_WHEN_UNREAD.load(Ordering::Relaxed) => std::process::exit(0),
+        _ => Ok(()),
     }
 }
 
@@ -151,8 +162,8 @@ pub(crate) fn note(text: impl AsRef<str>) {
     let lines: Vec<_> = text.as_ref().lines().map(printable).collect();
     let text = lines.join("\n  | ") + "\n";
     // Nobody is left to tell if this fails.
-    let _ = match crate::logging::queued_notes() {
-        Some(mut queue) => queue.write_all(text.as_bytes()),
+    let _ = match crate::logging::queues() {
+        Some(mut queues) => queues.notes.write_all(text.as_bytes()),
         None => io::stderr().write_all(text.as_bytes()),
     };
 }

@@ -111,6 +111,10 @@ fn gone(lease: i64) -> anyhow::Error {
 }
 
 impl LeaseArgs {
+    pub(crate) fn is_keep_alive(&self) -> bool {
+        matches!(self.verb, Verb::KeepAlive { .. })
+    }
+
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let kv = context.client()?.kv();
         match &self.verb {

@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, channel};
 
 use rustix::process::Signal;
 
-use crate::harness::{Cluster, Process, eventually, free_ports, quorate, run};
+use crate::harness::{Cluster, Process, eventually, free_ports, is_alive, quorate, run};
 
 fn log_of(cluster: &Cluster, at: usize) -> String {
     std::fs::read_to_string(cluster.log_path(at)).unwrap()
@@ -48,6 +48,52 @@ fn a_server_stops_although_all_its_output_is_stalled() {
     (0..40).for_each(|_| await_writes(&cluster, 0));
     first.signal(Signal::TERM);
     assert_eq!(first.wait(), 0);
+}
+
+#[test]
+fn a_lease_and_a_lock_are_kept_while_the_output_is_stalled_or_has_no_reader() {
+    let cluster = Cluster::start();
+    for is_gone in [false, true] {
+        let (reader, writer) = full_pipe();
+        let _reader = (!is_gone).then_some(reader);
+        let spawn = |arguments: &[&str]| {
+            Process::spawn(
+                cluster
+                    .quorate(arguments)
+                    .stdout(writer.try_clone().unwrap()),
+            )
+        };
+        let (kept, unkept) = if is_gone { ("a", "b") } else { ("c", "d") };
+        let _lock = spawn(&["lock", kept]);
+        eventually("the lock is held", || {
+            let keys = cluster.run(&["kv", "get", &format!("{kept}/"), "--prefix"]);
+            keys.out.contains(&format!("{kept}/")).then_some(())
+        });
+        cluster.run(&["lease", "grant", "4s", "--id", kept]).ok();
+        let _keeper = spawn(&["lease", "keep-alive", kept]);
+        cluster.run(&["lease", "grant", "6s", "--id", unkept]).ok();
+        eventually("a longer lease has expired", || {
+            (cluster.run(&["lease", "ttl", unkept]).code == 3).then_some(())
+        });
+        cluster.run(&["lease", "ttl", kept]).ok();
+        let second = cluster.run(&["lock", kept, "--wait", "0s", "--", "true"]);
+        assert_eq!(second.code, 4, "{second:?}");
+    }
+}
+
+#[test]
+fn a_watch_ends_when_its_reader_has_gone() {
+    let cluster = Cluster::start();
+    cluster.run(&["group", "create", "g"]).ok();
+    for watch in [&["group", "watch"][..], &["kv", "watch", "k"]] {
+        let (_, writer) = std::io::pipe().unwrap();
+        let mut watch = Process::spawn(cluster.quorate(watch).stdout(writer));
+        eventually("the watch ends", || {
+            cluster.run(&["kv", "put", "k", "v"]).ok();
+            (!is_alive(watch.id())).then_some(())
+        });
+        assert_eq!(watch.wait(), 0);
+    }
 }
 
 #[test]

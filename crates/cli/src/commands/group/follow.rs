@@ -33,6 +33,7 @@ impl WatchArgs {
     /// Runs until stopped.
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let client = context.client()?;
+        output::exit_when_unread();
         let mut watching = Watching::start(&client, &self.prefix);
         let json = context.format() == Format::Json;
         loop {

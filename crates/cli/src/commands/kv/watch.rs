@@ -77,6 +77,7 @@ impl WatchArgs {
         kv: &Kv,
         encoding: Encoding,
     ) -> anyhow::Result<u8> {
+        output::exit_when_unread();
         let options = WatchOptions {
             start_revision: self.rev,
             prev_kv: self.prev,
