@@ -237,7 +237,7 @@ fn a_leader_passes_over_a_preferred_voter_that_failed_to_take_over() {
         cluster.slow_disks.get_mut(&hung).unwrap().sync_time = ms(3_600_000);
         cluster.run_with_writes(leader, 4 * others + 100);
         if is_drained {
-            let (id, is_forced) = (leader, false);
+            let (id, is_forced) = (leader, true);
             cluster.change_members(MemberChange::Drain { id, is_forced });
         }
         for _ in 0..2 + others / 100 {
