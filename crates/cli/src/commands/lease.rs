@@ -112,7 +112,7 @@ fn gone(lease: i64) -> anyhow::Error {
 
 impl LeaseArgs {
     pub(crate) fn is_keep_alive(&self) -> bool {
-        matches!(self.verb, Verb::KeepAlive { .. })
+        matches!(self.verb, Verb::KeepAlive { once: false, .. })
     }
 
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
