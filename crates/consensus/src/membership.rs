@@ -570,17 +570,11 @@ impl Configuration {
         self.has_commit_quorum(&counts) && self.has_election_quorum(&counts)
     }
 
-    /// Keeps the promise that drained voters are safe to stop, unless a drain was forced.
-    fn check_drains(
-        &self,
-        next: &Self,
-        is_available: impl Fn(ReplicaId) -> bool,
-    ) -> Result<(), MemberError> {
-        let next = next.settled();
-        let is_kept = next.has_both_quorums(|id| is_available(id) && !next.is_drained(id));
-        let was_promised = self.has_both_quorums(|id| !self.is_drained(id));
-        match next.voters().into_iter().find(|id| next.is_drained(*id)) {
-            Some(id) if was_promised && !is_kept => Err(MemberError::NeedsDrained { id }),
+    /// Checks that the drained voters of this final configuration are safe to stop.
+    fn check_drains(&self, is_available: impl Fn(ReplicaId) -> bool) -> Result<(), MemberError> {
+        let is_safe = self.has_both_quorums(|id| is_available(id) && !self.is_drained(id));
+        match self.voters().into_iter().find(|id| self.is_drained(*id)) {
+            Some(id) if !is_safe => Err(MemberError::NeedsDrained { id }),
             _ => Ok(()),
         }
     }
@@ -701,7 +695,7 @@ impl<C: Payload> Consensus<C> {
         }
         if next.is_joint() {
             next.check_quorum(is_available)?;
-            current.check_drains(&next, is_available)?;
+            next.settled().check_drains(is_available)?;
             self.check_witnesses(&next)?;
         }
         Ok(next)

@@ -84,6 +84,18 @@ fn a_drained_voter_stays_safe_to_stop_or_a_repeated_drain_is_refused() {
 }
 
 #[test]
+fn a_forced_drain_does_not_cancel_the_protection_of_another() {
+    let mut cluster = cluster();
+    for id in followers(&cluster) {
+        let is_forced = true;
+        change(&mut cluster, MemberChange::Drain { id, is_forced });
+    }
+    let id = cluster.leader();
+    let removal = change(&mut cluster, MemberChange::Remove { id });
+    assert!(is_refused_for_quorum(&removal));
+}
+
+#[test]
 fn a_learner_with_a_hung_disk_is_not_promoted_if_the_quorum_would_need_it() {
     let (voter, learner) = (ReplicaId(1), ReplicaId(2));
     let mut cluster = Cluster::with(&Configuration {
