@@ -1,6 +1,8 @@
 //! Changes of the membership: joint consensus, one change at a time (thesis, sections 4.1 to 4.3),
 //! and the checks before a change begins.
 
+mod availability;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -566,28 +568,6 @@ impl Configuration {
         Ok(())
     }
 
-    fn has_both_quorums(&self, counts: impl Fn(ReplicaId) -> bool) -> bool {
-        self.has_commit_quorum(&counts) && self.has_election_quorum(&counts)
-    }
-
-    /// Checks that the drained voters of this final configuration are safe to stop.
-    fn check_drains(&self, is_available: impl Fn(ReplicaId) -> bool) -> Result<(), MemberError> {
-        let is_safe = self.has_both_quorums(|id| is_available(id) && !self.is_drained(id));
-        match self.voters().into_iter().find(|id| self.is_drained(*id)) {
-            Some(id) if !is_safe => Err(MemberError::NeedsDrained { id }),
-            _ => Ok(()),
-        }
-    }
-
-    fn check_quorum(&self, is_available: impl Fn(ReplicaId) -> bool) -> Result<(), MemberError> {
-        if self.has_both_quorums(&is_available) {
-            return Ok(());
-        }
-        let voters = self.incoming.voters.clone();
-        let heard = (voters.iter().copied().filter(|id| is_available(*id))).collect();
-        Err(MemberError::WouldLoseQuorum { voters, heard })
-    }
-
     fn forget_removed(&mut self) {
         let replicas = self.replicas();
         self.members.retain(|id, _| replicas.contains(id));
@@ -669,7 +649,7 @@ impl<C: Payload> Consensus<C> {
                 id,
                 is_forced: false,
             } => {
-                if let Some(silent) = self.missing_without(*id, is_available) {
+                if let Some(silent) = current.missing_without(*id, is_available) {
                     return Err(MemberError::StopLosesQuorum { id: *id, silent });
                 }
             }
@@ -680,7 +660,7 @@ impl<C: Payload> Consensus<C> {
                     .get(id)
                     .is_some_and(|of| of.peer_address != member.peer_address);
                 // If all others answer, the quorum is as safe as it can be.
-                if let Some(silent) = self.missing_without(*id, is_available)
+                if let Some(silent) = current.missing_without(*id, is_available)
                     && is_moved
                     && !silent.is_empty()
                 {
@@ -742,28 +722,6 @@ impl<C: Payload> Consensus<C> {
                     .and_then(|leading| leading.progress.get(&id))
                     .is_some_and(|peer| now.since(peer.heard_at) < timeout)
         }
-    }
-
-    /// If the available voters form no quorum without `id`, the other voters that are unavailable.
-    /// Drained ones count as such, since their operators may stop them.
-    fn missing_without(
-        &self,
-        id: ReplicaId,
-        is_available: impl Fn(ReplicaId) -> bool,
-    ) -> Option<BTreeMap<ReplicaId, String>> {
-        let configuration = self.configuration();
-        let stays = |voter| voter != id && is_available(voter) && !configuration.is_drained(voter);
-        if configuration.has_both_quorums(stays) {
-            return None;
-        }
-        let name = |id| configuration.members.get(&id).map(|of| of.name.clone());
-        let voters = configuration.voters().into_iter();
-        let missing = voters.filter(|voter| *voter != id && !stays(*voter));
-        Some(
-            missing
-                .map(|voter| (voter, name(voter).unwrap_or_default()))
-                .collect(),
-        )
     }
 
     fn check_caught_up(&self, id: ReplicaId) -> Result<(), MemberError> {
