@@ -98,6 +98,7 @@ impl World {
         let known = replica.configuration();
         // Other servers only forward what a leader said.
         let leads = replica.role() == Role::Leader && replica.consensus().is_settled();
+        let must_undrain = needs_drained(known, change, |id| self.is_member_up(id));
         let verdict =
             self.checkers
                 .changes_told
@@ -107,6 +108,7 @@ impl World {
             Response::Members(_) => true,
             Response::MembersRefused(refused) => match refused.because {
                 RefusedBecause::Busy => false,
+                RefusedBecause::QuorumLost if must_undrain => true,
                 RefusedBecause::Behind | RefusedBecause::QuorumLost => !self.is_calm(),
                 _ => true,
             },
@@ -120,14 +122,16 @@ impl World {
         }
     }
 
+    fn is_member_up(&self, id: ReplicaId) -> bool {
+        let server = self.servers.iter().find(|at| replica_id(at.index) == id);
+        server.is_some_and(|server| server.running.is_some() && !server.gone)
+    }
+
     /// Draws a change that must be granted while all servers are well.
     fn draw_harmless(&mut self) -> Option<MemberChange> {
         let leader = self.leader()?;
         let known = self.running(leader)?.replica.configuration().clone();
-        let is_up = |id: ReplicaId| {
-            let server = self.servers.iter().find(|at| replica_id(at.index) == id);
-            server.is_some_and(|server| server.running.is_some() && !server.gone)
-        };
+        let is_up = |id: ReplicaId| self.is_member_up(id);
         let stops = |id: ReplicaId| {
             let stays = |voter| voter != id && is_up(voter) && !known.is_drained(voter);
             known.has_commit_quorum(stays) && known.has_election_quorum(stays)
@@ -163,6 +167,21 @@ impl World {
 /// Whether the configuration allows a change, regardless of which servers are up.
 fn may_follow(known: &Configuration, change: &MemberChange) -> bool {
     known.plan(change).is_ok()
+}
+
+/// Whether the change's new quorum would need a drained voter, so that waiting cannot help.
+fn needs_drained(
+    known: &Configuration,
+    change: &MemberChange,
+    is_up: impl Fn(ReplicaId) -> bool,
+) -> bool {
+    let Some(next) = known.plan(change).ok().filter(Configuration::is_joint) else {
+        return false;
+    };
+    let next = next.settled();
+    let stays = |id| is_up(id) && !next.is_drained(id);
+    next.voters().into_iter().any(|id| next.is_drained(id))
+        && !(next.has_commit_quorum(stays) && next.has_election_quorum(stays))
 }
 
 fn asking_for(change: MemberChange) -> Request {
