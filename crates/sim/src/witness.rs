@@ -42,7 +42,12 @@ impl World {
         if !members.is_member(replica_id(witness)) {
             return; // It was removed, and nobody asks it any more.
         }
+        // `members` follows the applied log, which may be far behind the committed one.
+        let committed = (consensus.is_settled()).then(|| consensus.configuration().clone());
         for voter in 0..self.servers.len() {
+            if (committed.as_ref()).is_some_and(|it| it.was_removed(replica_id(voter))) {
+                continue;
+            }
             let this = &self.servers[voter];
             // A restored or damaged disk may lack acknowledged entries.
             let is_sound =
