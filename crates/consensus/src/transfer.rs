@@ -156,7 +156,7 @@ impl<C: Payload> Consensus<C> {
                 peer.transfer_failed_at,
                 Reverse(configuration.preference(**id)),
                 Reverse(peer.matched),
-                // Once an idle leader's peers have caught up, only this tells a slow disk.
+                // If the logs are equal, an earlier acknowledgement suggests a faster disk.
                 peer.matched_at,
             )
         });

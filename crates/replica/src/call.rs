@@ -186,7 +186,7 @@ impl Response {
 }
 
 impl Request {
-    /// Whether only the table of request ids keeps its retries from taking effect again.
+    /// Whether this is a command without a session, whose retries are deduplicated by its id.
     pub(crate) fn has_request_id(&self) -> bool {
         matches!(self, Self::Propose(it) if matches!(it.request, RequestKey::Caller(_)))
     }

@@ -98,7 +98,7 @@ impl Replica {
         }
     }
 
-    /// The refusal of a change that lacks nothing but voters that have stored entry `index`.
+    /// Returns the error if the change fails only because too few voters have stored entry `index`.
     fn lacks_disks(
         &self,
         now: Time,
@@ -119,7 +119,7 @@ impl Replica {
         }
     }
 
-    /// Starts a change, or returns its result in advance.
+    /// Starts a change. For a dry run, only answers with the membership that would result.
     fn begin_change(
         &mut self,
         now: Time,

@@ -145,7 +145,7 @@ impl Limited {
 
     async fn connect(&self) -> h2::client::SendRequest<Bytes> {
         let socket = tokio::net::TcpStream::connect(&self.address).await.unwrap();
-        // `h2` charges small answers to dropped calls for good, and then closes the connection.
+        // `h2` never refunds this budget for dropped calls, and closes the connection at zero.
         let (sender, connection) = h2::client::Builder::new()
             .data_frame_budget(1 << 30)
             .handshake(socket)

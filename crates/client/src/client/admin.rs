@@ -379,7 +379,8 @@ impl Client {
     /// `Retry`: no such server answered in time.
     pub async fn current_status(&self) -> Result<ServerStatus, Error> {
         self.read("read the status", |api, timeout| async move {
-            // A small linearizable read. The oldest servers do not know it.
+            // Any linearizable read makes this server catch up, and this one is small. Servers of
+            // feature level 1 lack the call, and answer `Invalid`.
             match api.list_keys(ListKeys::default(), timeout).await {
                 Err(error) if error.kind != ApiErrorKind::Invalid => Err(error),
                 _ => api.status(timeout).await,

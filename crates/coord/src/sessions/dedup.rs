@@ -182,8 +182,8 @@ impl State {
         self.sessions.dedup.serial_last
     }
 
-    /// Whether a request after the first `count` is forgotten, or may be before a command that is
-    /// proposed at this moment is applied.
+    /// Whether the id of any request after the first `count` has been evicted, or may be soon.
+    /// The margin covers the time from proposing a command to applying it.
     #[must_use]
     pub fn may_forget_requests_after(&self, count: u64) -> bool {
         let dedup = &self.sessions.dedup;

@@ -34,6 +34,6 @@ fn a_delayed_first_attempt_has_no_effect_once_its_retry_is_forgotten() {
     cluster.network.push_back(delayed);
     cluster.run(ms(100));
     assert!(cluster.state().group(&group).is_some());
-    // A follower that is current is served, although ids were forgotten.
+    // Fresh forwards must still pass after old ids have expired.
     cluster.propose(follower, create("h")).unwrap();
 }
