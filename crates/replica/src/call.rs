@@ -262,3 +262,10 @@ pub enum Refusal {
         in_force: FeatureLevel,
     },
 }
+
+impl Refusal {
+    /// The refusal for a full queue.
+    pub const NO_ROOM: Self = Self::Overloaded {
+        retry_after_ms: 100,
+    };
+}

@@ -846,8 +846,6 @@ fn refusal_of(error: quorate_consensus::ProposeError) -> Refusal {
     match error {
         ProposeError::NotLeader { leader } => Refusal::NotLeader { leader },
         ProposeError::Transferring { .. } => Refusal::NotLeader { leader: None },
-        ProposeError::Overloaded { .. } => Refusal::Overloaded {
-            retry_after_ms: 100,
-        },
+        ProposeError::Overloaded { .. } => Refusal::NO_ROOM,
     }
 }

@@ -67,9 +67,7 @@ impl Replica {
         let probed = if self.membership.probes.len() < PROBES_MAX {
             self.propose_own(now, Command::Advance, orders)
         } else {
-            Err(Refusal::Overloaded {
-                retry_after_ms: 100,
-            })
+            Err(Refusal::NO_ROOM)
         };
         match probed {
             Ok(index) => self.membership.probes.push(Probe {

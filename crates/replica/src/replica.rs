@@ -402,9 +402,7 @@ impl Replica {
                 call,
             };
             if is_late && request.has_request_id() {
-                let refusal = Refusal::Overloaded {
-                    retry_after_ms: 100,
-                };
+                let refusal = Refusal::NO_ROOM;
                 self.pending.answer(origin, Response::Refused(refusal), out);
             } else {
                 self.take_call(now, origin, request, out);
@@ -429,9 +427,7 @@ impl Replica {
             let refusal = Refusal::Witness;
             self.pending.answer(origin, Response::Refused(refusal), out);
         } else if self.pending.len() >= calls_max {
-            let refusal = Refusal::Overloaded {
-                retry_after_ms: 100,
-            };
+            let refusal = Refusal::NO_ROOM;
             self.pending.answer(origin, Response::Refused(refusal), out);
         } else if let (Origin::Local(_), Some(refusal)) = (origin, self.refuse_newer(&request)) {
             self.pending.answer(origin, Response::Refused(refusal), out);

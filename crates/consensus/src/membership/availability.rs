@@ -8,7 +8,9 @@ use super::MemberError;
 use crate::Configuration;
 
 impl Configuration {
-    fn has_both_quorums(&self, counts: impl Fn(ReplicaId) -> bool) -> bool {
+    /// Whether these voters can both elect a leader and commit.
+    #[must_use]
+    pub fn has_both_quorums(&self, counts: impl Fn(ReplicaId) -> bool) -> bool {
         self.has_commit_quorum(&counts) && self.has_election_quorum(&counts)
     }
 

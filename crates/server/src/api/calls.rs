@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use crate::admission::{Admission, Seat, sharer};
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
-use crate::threads::inbox::{Call, Inbox, REFUSED, Responder};
+use crate::threads::inbox::{Call, Inbox, Responder};
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -70,7 +70,7 @@ impl Calls {
     pub(crate) fn submit(&self, request: Request, responder: Responder) {
         if let Err(refused) = self.inbox.push_call(Call { request, responder }) {
             self.metrics.refused_overloaded.increment(1);
-            (refused.responder)(Response::Refused(REFUSED));
+            (refused.responder)(Response::Refused(Refusal::NO_ROOM));
         }
     }
 

@@ -24,11 +24,6 @@ const LOG_PERMITS: usize = 4_096;
 /// Bytes of a message that one permit covers.
 const PERMIT_BYTES: usize = 4_096;
 
-/// The refusal of a call if there is no room, or the step thread has ended.
-pub(crate) const REFUSED: Refusal = Refusal::Overloaded {
-    retry_after_ms: 100,
-};
-
 /// Receives the answer of one call. Called once, on the step thread, so it must not block.
 pub(crate) type Responder = Box<dyn FnOnce(Response) + Send>;
 
@@ -219,7 +214,7 @@ impl Inbox {
     pub(crate) fn refuse_all(&self) {
         self.close();
         for call in self.take(0).calls {
-            (call.responder)(Response::Refused(REFUSED));
+            (call.responder)(Response::Refused(Refusal::NO_ROOM));
         }
     }
 
@@ -299,7 +294,7 @@ mod tests {
         let request = Request::Read;
         assert!(inbox.push_call(Call { request, responder }).is_ok());
         inbox.refuse_all();
-        assert_eq!(receiver.try_recv(), Ok(Response::Refused(REFUSED)));
+        assert_eq!(receiver.try_recv(), Ok(Response::Refused(Refusal::NO_ROOM)));
         assert!(inbox.push_call(call(Request::Read)).is_err());
     }
 
