@@ -31,6 +31,7 @@ pub mod commits_are_told_sparingly;
 pub mod deletions_are_ordered;
 pub mod deposed_by_quorum;
 pub mod drained_work_is_settled;
+pub mod drains_are_safe;
 pub mod elected_may_lead;
 pub mod exactly_once;
 pub mod group_keys_tell_who_leads;
@@ -190,6 +191,8 @@ pub struct Checkers {
     pub timing: timing_adapts::Timing,
     /// What operators learn about membership changes.
     pub changes_told: changes_are_told::ChangesTold,
+    /// Guarantee 7, during maintenance.
+    pub drains: drains_are_safe::Drains,
     /// Guarantee 1, while the membership changes.
     pub memberships: memberships_meet::Memberships,
     /// Guarantee 5, with servers of several releases.
@@ -353,6 +356,7 @@ impl Checkers {
             ("commits_are_held", self.commits.checked),
             ("commits_are_held: by joint ones", self.commits.joint),
             ("commits_are_told_sparingly", self.told.checked),
+            ("drains_are_safe", self.drains.checked),
             ("deletions_are_ordered", self.deletions.checked),
             ("deposed_by_quorum", self.deposals.checked),
             ("deposed_by_quorum: reports", self.deposals.reported),

@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use quorate_consensus::MemberChange;
+
 mod members;
 mod old_disk;
 mod partition;
@@ -305,6 +307,8 @@ pub enum Fault {
         /// Seeds the choice.
         seed: u64,
     },
+    /// An operator asks for this membership change.
+    AskForChange(Box<MemberChange>),
     /// A server stops, and starts again with another release.
     ChangeRelease {
         /// The server's index.
@@ -384,6 +388,7 @@ impl Fault {
             Self::CutWinner { .. }
             | Self::HandOver
             | Self::ChangeMembers { .. }
+            | Self::AskForChange(_)
             | Self::PauseNode { .. }
             | Self::KillNode { .. }
             | Self::CutNode { .. }

@@ -74,6 +74,8 @@ pub(crate) struct Server {
     pub(crate) directives_late: Duration,
     /// Its disk finishes no sync before this.
     pub(crate) disk_stalled_until: Moment,
+    /// When that stall began.
+    pub(crate) disk_stalled_since: Moment,
     /// Its log was created, so an empty disk now means a lost one.
     pub(crate) initialized: bool,
     pub(crate) restarting: bool,
@@ -154,6 +156,7 @@ impl Server {
             crash_at: None,
             directives_late: Duration::ZERO,
             disk_stalled_until: Moment::default(),
+            disk_stalled_since: Moment::default(),
             initialized: false,
             restarting: false,
             misdirected: false,

@@ -90,7 +90,7 @@ impl World {
         if self.operator.asked != asked {
             return;
         }
-        let Some((change, _)) = &self.operator.wish else {
+        let Some((change, since)) = self.operator.wish.clone() else {
             return;
         };
         let running = self.servers[server].running.as_ref();
@@ -98,12 +98,15 @@ impl World {
         let known = replica.configuration();
         // Other servers only forward what a leader said.
         let leads = replica.role() == Role::Leader && replica.consensus().is_settled();
-        let must_undrain = needs_drained(known, change, |id| self.is_member_up(id));
+        let must_undrain = needs_drained(known, &change, |id| self.is_member_up(id));
         let verdict =
             self.checkers
                 .changes_told
-                .on_answer(change, response, leads.then_some(known));
+                .on_answer(&change, response, leads.then_some(known));
         self.judge(verdict);
+        if leads {
+            self.check_drain(&change, since, response);
+        }
         let is_over = match response {
             Response::Members(_) => true,
             Response::MembersRefused(refused) => match refused.because {
@@ -122,6 +125,24 @@ impl World {
         }
     }
 
+    fn check_drain(&mut self, change: &MemberChange, asked_at: Moment, response: &Response) {
+        let (
+            MemberChange::Drain {
+                id,
+                is_forced: false,
+            },
+            Response::Members(members),
+        ) = (change, response)
+        else {
+            return;
+        };
+        let hung = (self.servers.iter())
+            .filter(|it| it.disk_stalled_since < asked_at && self.now < it.disk_stalled_until);
+        let hung = Vec::from_iter(hung.map(|it| replica_id(it.index)));
+        let verdict = self.checkers.drains.on_granted(*id, members, &hung);
+        self.judge(verdict);
+    }
+
     fn is_member_up(&self, id: ReplicaId) -> bool {
         let server = self.servers.iter().find(|at| replica_id(at.index) == id);
         server.is_some_and(|server| server.running.is_some() && !server.gone)
@@ -134,7 +155,7 @@ impl World {
         let is_up = |id: ReplicaId| self.is_member_up(id);
         let stops = |id: ReplicaId| {
             let stays = |voter| voter != id && is_up(voter) && !known.is_drained(voter);
-            known.has_commit_quorum(stays) && known.has_election_quorum(stays)
+            known.has_both_quorums(stays)
         };
         let voters = known.voters();
         let others = voters.iter().copied().filter(|id| {
@@ -180,8 +201,7 @@ fn needs_drained(
     };
     let next = next.settled();
     let stays = |id| is_up(id) && !next.is_drained(id);
-    next.voters().into_iter().any(|id| next.is_drained(id))
-        && !(next.has_commit_quorum(stays) && next.has_election_quorum(stays))
+    next.voters().into_iter().any(|id| next.is_drained(id)) && !next.has_both_quorums(stays)
 }
 
 fn asking_for(change: MemberChange) -> Request {

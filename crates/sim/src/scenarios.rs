@@ -40,7 +40,7 @@ pub struct Scenario {
 }
 
 /// All scenarios.
-pub const ALL: [Scenario; 33] = [
+pub const ALL: [Scenario; 34] = [
     backbone::UNACKNOWLEDGED_SUFFIX,
     backbone::FIRST_ROUNDS,
     backbone::QUIET_NETWORK,
@@ -64,6 +64,7 @@ pub const ALL: [Scenario; 33] = [
     storage::SNAPSHOT_CUT_MIDWAY,
     storage::POWER_LOST_AROUND_WRITES,
     storage::LEADERS_DISK_STALLS,
+    storage::DRAIN_BESIDE_HUNG_DISK,
     storage::ALL_DISKS_SLOW,
     tenures::PAUSED_HOLDER_FORCED,
     tenures::LATE_DIRECTIVE,

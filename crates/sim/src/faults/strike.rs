@@ -114,8 +114,11 @@ impl World {
                 self.count_if(self.is_running(server), "stalled disk");
                 // The stall must end before the calm begins.
                 let heal = Moment::default() + self.setup.faulty_for;
-                let until = &mut self.servers[server].disk_stalled_until;
-                *until = (now + lasts).min(heal).max(*until);
+                let at = &mut self.servers[server];
+                if at.disk_stalled_until <= now {
+                    at.disk_stalled_since = now;
+                }
+                at.disk_stalled_until = (now + lasts).min(heal).max(at.disk_stalled_until);
             }
             Fault::MisdirectedWrite { server } => self.misdirect(server),
             Fault::Rot { server } => self.try_rot(server),
@@ -217,6 +220,7 @@ impl World {
             }
             Fault::Overload { calls } => self.overload(calls),
             Fault::ChangeMembers { seed } => self.change_members(seed),
+            Fault::AskForChange(change) => self.wish(*change),
             Fault::ChangeRelease { server, is_older } => self.change_release(server, is_older),
             Fault::HandOver => {
                 if self.hand_over() {

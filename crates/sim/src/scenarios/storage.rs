@@ -1,5 +1,8 @@
 //! Disks (protocol.md, section 7).
 
+use quorate_consensus::MemberChange;
+use quorate_types::ReplicaId;
+
 use super::{Scenario, again, checked, ms, peaceful, struck, together};
 use crate::faults::{CrashPoint, Fault, Shape, SnapshotCut};
 
@@ -217,6 +220,31 @@ pub(super) const LEADERS_DISK_STALLS: Scenario = Scenario {
                 checked(stats, "acknowledged_writes_survive"),
                 1_000..,
             ),
+        ]
+    },
+};
+
+/// A voter's disk hangs, but it still answers heartbeats and is hardly behind. A drain of another
+/// voter must be refused until the disk is back.
+pub(super) const DRAIN_BESIDE_HUNG_DISK: Scenario = Scenario {
+    name: "drain-beside-hung-disk",
+    rule: "7",
+    setup: || {
+        let hangs = Fault::StalledDisk {
+            server: 0,
+            lasts: ms(6_000),
+        };
+        let drain = Fault::AskForChange(Box::new(MemberChange::Drain {
+            id: ReplicaId(2),
+            is_forced: false,
+        }));
+        let drains = again(ms(3_010), ms(9_000), 2, &drain);
+        peaceful(3, together([vec![(ms(3_000), hangs)], drains]))
+    },
+    shows: |stats| {
+        vec![
+            ("refused", checked(stats, "changes_are_told: refused"), 8..),
+            ("granted", checked(stats, "drains_are_safe"), 8..),
         ]
     },
 };
