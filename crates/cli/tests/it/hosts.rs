@@ -232,6 +232,22 @@ fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
     assert_ne!(get(2).code, 0);
 }
 
+#[test]
+fn status_names_a_member_that_was_not_restored_with_the_others() {
+    let (old, mut new) = (Cluster::start(), Cluster::prepare());
+    let file = old.directory().join("saved");
+    old.run(&["snapshot", "save", file.to_str().unwrap()]).ok();
+    let server = new.server_command(0);
+    let mut restore = quorate();
+    restore.args(["snapshot", "restore"]).arg(file);
+    run(restore.args(server.get_args().skip_while(|it| *it != "--name"))).ok();
+    (0..2).for_each(|at| new.start_server(at));
+    eventually("`status` names the cause", || {
+        let said = new.run(&["status"]);
+        said.out.contains("one of them was restored").then_some(())
+    });
+}
+
 #[tokio::test]
 async fn a_restore_waits_for_leases_that_may_hold_locks_and_warns_of_longer_ones() {
     let (old, new) = (Cluster::start(), Cluster::prepare());

@@ -69,6 +69,7 @@ pub(crate) enum RefusedPeer {
         "the refused server is of cluster epoch {theirs}, the refusing one of {ours}: one of them was restored by disaster recovery"
     )]
     OtherEpoch {
+        peer: ReplicaId,
         theirs: ClusterEpoch,
         ours: ClusterEpoch,
     },
@@ -345,6 +346,7 @@ impl Introduction {
         }
         if theirs.epoch != self.epoch {
             return Err(RefusedPeer::OtherEpoch {
+                peer: theirs.from,
                 theirs: theirs.epoch,
                 ours: self.epoch,
             });

@@ -1,5 +1,6 @@
 //! Remembers the last process that was refused although it has a member's identity: a clone, one
-//! with another disk, or one that was restored from another snapshot. `quorate status` names it.
+//! with another disk, or one that was not restored from the same snapshot. `quorate status` names
+//! it.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -18,8 +19,11 @@ pub(crate) struct Impostor(ArcSwapOption<(Instant, String)>);
 
 impl Impostor {
     pub(super) fn note(&self, member: ReplicaId, host: IpAddr, why: &RefusedPeer) {
-        use RefusedPeer::{Clone, DiskChanged, OtherOrigin};
-        if matches!(why, Clone { .. } | DiskChanged { .. } | OtherOrigin) {
+        use RefusedPeer::{Clone, DiskChanged, OtherEpoch, OtherOrigin};
+        if matches!(
+            why,
+            Clone { .. } | DiskChanged { .. } | OtherEpoch { .. } | OtherOrigin
+        ) {
             let text = format!("it refuses server {member} at {host}: {why}");
             self.0.store(Some(Arc::new((Instant::now(), text))));
         }

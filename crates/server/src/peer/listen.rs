@@ -289,7 +289,8 @@ impl Shared {
             }
             Err(refused) => {
                 match refused {
-                    RefusedPeer::DiskChanged { peer, .. } => {
+                    RefusedPeer::DiskChanged { peer, .. }
+                    | RefusedPeer::OtherEpoch { peer, .. } => {
                         self.refuse_process(peer, address, &refused);
                     }
                     _ => self.refuse(refused.label(), address, &refused),
