@@ -61,10 +61,13 @@ impl LockArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let margins = self.margins.of(self.ttl)?;
         let kv = context.client()?.kv();
-        let options = SessionOptions {
+        let mut options = SessionOptions {
             ttl: self.ttl,
             ..SessionOptions::default()
         };
+        if let Some(wait) = self.wait {
+            options.open_timeout = options.open_timeout.min(wait.max(context.timeout()));
+        }
         let (session, events) = kv.client().open_session(options).await?;
         let outcome = self
             .with_session(context, &kv, &session, events, margins)
@@ -138,22 +141,7 @@ impl LockArgs {
             }
             Some(wait) => match tokio::time::timeout(wait, kv.lock(session, &self.name)).await {
                 Ok(result) => result,
-                Err(_) => {
-                    let queue = kv
-                        .range(Read::of(KeyRange::prefix(format!("{}/", self.name))).count_only());
-                    if matches!(tokio::time::timeout(Duration::from_secs(1), queue).await, Ok(Ok(it)) if it.count == 0)
-                    {
-                        let message = format!(
-                            "lock `{}` is free, but the servers did not grant it within {wait:?}",
-                            self.name
-                        );
-                        return Err(Failure::new(Code::Unavailable, message)
-                            .with_hint("see `quorate status`; after a restore, servers grant no lock for a while")
-                            .into());
-                    }
-                    let message = format!("lock `{}` was not free within {wait:?}", self.name);
-                    return Err(Failure::new(Code::Conflict, message).into());
-                }
+                Err(_) => return Err(self.not_granted(kv, wait, timeout).await.into()),
             },
         };
         match result {
@@ -165,6 +153,26 @@ impl LockArgs {
             }
             decided => Ok(decided?),
         }
+    }
+
+    /// Why the wait was in vain. Only a queue that the servers show proves a conflict.
+    async fn not_granted(&self, kv: &Kv, wait: Duration, timeout: Duration) -> Failure {
+        let name = &self.name;
+        let queue = kv.range(Read::of(KeyRange::prefix(format!("{name}/"))).count_only());
+        let message = match tokio::time::timeout(timeout, queue).await {
+            Ok(Ok(queue)) if queue.count > 0 => {
+                let message = format!("lock `{name}` was not free within {wait:?}");
+                return Failure::new(Code::Conflict, message);
+            }
+            Ok(Ok(_)) => {
+                format!("lock `{name}` is free, but the servers did not grant it within {wait:?}")
+            }
+            Ok(Err(_)) | Err(_) => format!(
+                "lock `{name}` was not granted within {wait:?}, and no server says whether it is free"
+            ),
+        };
+        Failure::new(Code::Unavailable, message)
+            .with_hint("see `quorate status`; after a restore, servers grant no lock for a while")
     }
 
     async fn command_under(

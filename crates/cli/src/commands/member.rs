@@ -464,6 +464,12 @@ async fn list(context: &Context, client: &Client) -> anyhow::Result<u8> {
         Some(status) => status,
         None => client.status().await?,
     };
+    if status.leader != Some(status.id) {
+        output::note(format!(
+            "note: no leader answered, so this is the view of server {}, which may be outdated",
+            status.id
+        ));
+    }
     let listed: Vec<Listed> = status
         .members
         .iter()

@@ -173,3 +173,22 @@ fn a_lock_that_is_held_is_refused_without_a_wait() {
     let said = cluster.run(&["lock", "l", "--wait", "0s", "--", "echo", "ran"]);
     assert!(said.code != 0 && said.out.is_empty(), "{said:?}");
 }
+
+#[test]
+fn a_wait_without_a_quorum_is_no_conflict() {
+    let mut cluster = Cluster::start();
+    let holder = Locker::start(&cluster, "holder");
+    holder.wait_held();
+    let lock = ["--timeout", "2s", "lock", "l", "--ttl", "60s"];
+    let mut waiter = Process::spawn(cluster.quorate(&lock).args(["--wait", "6s"]));
+    eventually("both are in the queue", || {
+        let queue = cluster.run(&["kv", "get", "l/", "--prefix"]).ok();
+        (queue.matches("l/").count() == 2).then_some(())
+    });
+    (0..2).for_each(|at| cluster.kill_server(at));
+    assert_eq!(waiter.wait(), 5);
+    eventually("`member list` doubts its answer", || {
+        let said = cluster.run(&["member", "list"]);
+        said.err.contains("may be outdated").then_some(())
+    });
+}
