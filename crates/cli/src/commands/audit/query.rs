@@ -235,6 +235,7 @@ pub(super) async fn show(
     {
         return Err(Failure::usage("--since is later than --until").into());
     }
+    output::exit_when_unread();
     let client = context.client()?;
     let log = summary(&client).await?;
     if when.from_item > log.size {
