@@ -50,7 +50,7 @@ pub use quorate_storage::{BackupCheck, read_kept};
 pub use server::{Listeners, RunningServer, Server, StartError};
 pub use stop::StopReason;
 pub use threads::step::RoleView;
-pub use tls::{TlsError, install_crypto};
+pub use tls::{TlsError, certificate_expiry, install_crypto};
 
 /// The version of this software.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use quorate_types::Principal;
+use quorate_types::{Principal, WallTime};
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -19,6 +19,13 @@ mod port;
 pub use crypto::install_crypto;
 pub(crate) use names::Names;
 pub(crate) use port::{Port, Ports};
+
+/// The earliest expiry among these certificates; `None` if none can be read.
+#[must_use]
+pub fn certificate_expiry(pem: &[u8]) -> Option<WallTime> {
+    let chain = Vec::from_iter(CertificateDer::pem_slice_iter(pem).map_while(Result::ok));
+    names::expiry(&chain)
+}
 
 /// Why TLS could not be set up. Correct the named file.
 #[derive(Debug, thiserror::Error)]

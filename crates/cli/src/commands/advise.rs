@@ -138,7 +138,7 @@ impl AdviseArgs {
     }
 
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let Some(asked_ms) = super::audit::now().0.checked_sub(self.since.0) else {
+        let Some(asked_ms) = crate::clock::wall().0.checked_sub(self.since.0) else {
             return Err(Failure::usage("--since is in the future").into());
         };
         let (reports, mut missing) = self.gather(context).await?;

@@ -15,7 +15,7 @@ pub(super) use quorate_server::audit_lines::Line;
 
 use std::fmt;
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use quorate_client::api::AccessChange;
 use quorate_record::{Subject, verifier};
@@ -24,6 +24,7 @@ use quorate_types::WallTime;
 
 use self::query::show;
 use crate::args::{duration, shown};
+use crate::clock;
 use crate::context::{Context, group_name, node_name};
 use crate::output::{self, Format, Table};
 
@@ -158,12 +159,6 @@ fn keeping(text: &str) -> Result<Keeping, String> {
     Ok(Keeping(u64::try_from(time.as_millis()).ok()))
 }
 
-pub(super) fn now() -> WallTime {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    let ms = since.unwrap_or_default().as_millis();
-    WallTime(u64::try_from(ms).unwrap_or(u64::MAX))
-}
-
 /// Reads how long ago, or a date with a time.
 pub(super) fn moment(text: &str) -> Result<WallTime, String> {
     if text.trim().parse::<u64>().is_ok_and(|it| it >= 19_700_101) {
@@ -172,7 +167,7 @@ pub(super) fn moment(text: &str) -> Result<WallTime, String> {
     match duration(text.trim_end().strip_suffix(" ago").unwrap_or(text)) {
         Ok(ago) => {
             let ago = u64::try_from(ago.as_millis()).unwrap_or(u64::MAX);
-            Ok(WallTime(now().0.saturating_sub(ago)))
+            Ok(WallTime(clock::wall().0.saturating_sub(ago)))
         }
         Err(TimeError::Duration(_)) => (parse_timestamp(text).map(WallTime))
             .map_err(|error| format!("{error}; or how long ago, as in 30m or 1d")),
@@ -291,7 +286,7 @@ mod tests {
         assert_eq!(moment("2026-12-01"), at(1_796_083_200));
         let day = 24 * 3_600_000;
         for text in ["1d", "1d ago", "24 hours ago"] {
-            let ago = now().0 - moment(text).unwrap().0;
+            let ago = clock::wall().0 - moment(text).unwrap().0;
             assert!((day - 1_000..=day + 1_000).contains(&ago), "{text}: {ago}");
         }
         for wrong in [

@@ -105,7 +105,7 @@ fn print(why: &Explanation) -> anyhow::Result<()> {
             "ENDED AT (UTC)",
             "ENDED BY",
         ]);
-        let now = audit::now();
+        let now = crate::clock::wall();
         for past in &why.history {
             let ago_ms = why.cluster_time_ms.saturating_sub(past.ended_ms);
             table.row([

@@ -237,3 +237,26 @@ fn the_console_names_a_certificate_that_expires_soon() {
         (shown.contains("expires in 2 days") && shown.contains("server_warns")).then_some(())
     });
 }
+
+#[test]
+fn a_command_names_its_expired_certificate() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name| directory.path().join(name);
+    let clients = Authority::new(directory.path(), "clients");
+    let flags = clients.flags("", "me", None);
+    let endpoint = format!("https://127.0.0.1:{}", free_ports(1)[0]);
+    let ask = || {
+        let mut command = quorate();
+        command.args(["--endpoints", &endpoint, "--timeout", "200ms", "--cacert"]);
+        command.arg(path("clients-ca.pem")).args(&flags);
+        run(command.args(["kv", "get", "a"])).err
+    };
+    assert!(!ask().contains("expired"));
+    let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
+    params.not_after = rcgen::date_time_ymd(2020, 1, 2);
+    let key = KeyPair::from_pem(&std::fs::read_to_string(path("me.key")).unwrap()).unwrap();
+    let expired = params.signed_by(&key, &clients.issuer).unwrap();
+    std::fs::write(path("me.pem"), expired.pem()).unwrap();
+    let said = ask();
+    assert!(said.contains("me.pem` expired at 2020-01-02"), "{said}");
+}

@@ -9,6 +9,7 @@ use quorate_types::WallTime;
 
 use super::Line;
 use super::query::{CLOCK_SKEW_MS, print, read_lines, read_server_lines, turns_log};
+use crate::clock;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::output::{self, Format};
@@ -65,10 +66,10 @@ pub(super) async fn covered_from(
     range: Range<u64>,
     at: WallTime,
 ) -> anyhow::Result<(u64, bool)> {
-    if at.0 > super::now().0 + CLOCK_SKEW_MS {
+    if at.0 > clock::wall().0 + CLOCK_SKEW_MS {
         return Err(unknown("that time is in the future"));
     }
-    if at > super::now() {
+    if at > clock::wall() {
         output::note(
             "note: that time is in the future by this host's clock, so the answer may change",
         );
