@@ -249,6 +249,27 @@ fn status_names_a_member_that_was_not_restored_with_the_others() {
 }
 
 #[tokio::test]
+async fn a_restore_waits_for_the_ttl_of_a_node_in_any_epoch() {
+    let (old, new) = (Cluster::start(), Cluster::prepare());
+    let node = quorate_client::NodeSpec::new(quorate_client::NodeName::new("n").unwrap());
+    let options = quorate_client::SessionOptions {
+        ttl: std::time::Duration::from_secs(120),
+        ..quorate_client::SessionOptions::for_node(node)
+    };
+    let _session = old.client().open_session(options).await.unwrap();
+    let file = old.directory().join("saved");
+    old.run(&["snapshot", "save", file.to_str().unwrap()]).ok();
+    for (at, epoch) in ["1", "2", "5"].into_iter().enumerate() {
+        let server = new.server_command(at);
+        let mut restore = quorate();
+        restore.args(["snapshot", "restore", "--epoch", epoch]);
+        restore.arg(&file);
+        let out = run(restore.args(server.get_args().skip_while(|it| *it != "--name"))).ok();
+        assert!(out.contains("nobody leads for 121."), "{out}");
+    }
+}
+
+#[tokio::test]
 async fn a_restore_waits_for_leases_that_may_hold_locks_and_warns_of_longer_ones() {
     let (old, new) = (Cluster::start(), Cluster::prepare());
     let client = quorate_client::Client::lazy([old.endpoint(0)], Default::default()).unwrap();

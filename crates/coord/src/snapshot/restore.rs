@@ -39,6 +39,17 @@ impl State {
         self.kv.write_own(RECOVERED_KEYS_PREFIX, vec![change]);
     }
 
+    /// Raises all numbers above those that one lost history may have used. Only before
+    /// [`restored`](Self::restored), which must run once: it needs the sessions that it ends.
+    pub fn skip_epoch(&mut self) {
+        self.revision = Revision(self.revision.0 + RESTORE_RAISE);
+        self.kv.raise(RESTORE_RAISE);
+        if self.has_planners() {
+            self.auth.raise(RESTORE_RAISE);
+            self.raise_change_numbers();
+        }
+    }
+
     /// The first state of a new cluster that continues from this one.
     ///
     /// Sessions without a node stay, with their keys; their TTL begins again when a leader is
@@ -56,13 +67,8 @@ impl State {
             .div_ceil(1_000_000);
         let wait_ms = u64::try_from(wait).unwrap_or(u64::MAX);
         let granting_from = self.cluster_time.plus_ms(wait_ms);
-        self.revision = Revision(self.revision.0 + RESTORE_RAISE);
         // First, because everything written below belongs to the new history.
-        self.kv.raise(RESTORE_RAISE);
-        if self.has_planners() {
-            self.auth.raise(RESTORE_RAISE);
-            self.raise_change_numbers();
-        }
+        self.skip_epoch();
         self.void_groups(granting_from);
         self.expect_sessions();
         self.end_bound_sessions();

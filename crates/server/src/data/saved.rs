@@ -261,9 +261,8 @@ impl Saved {
         };
         let mut state = self.state;
         let old_log = state.record_tree().clone();
-        while epoch_of(&state) < epoch {
-            state = state.restored(&restore);
-        }
+        (saved + 1..epoch.0).for_each(|_| state.skip_epoch());
+        state = state.restored(&restore);
         state.revoke_leases(asked_ms);
         let waits = Duration::from_millis(state.granting_from().ms_since(before));
         let restored = Restored {
