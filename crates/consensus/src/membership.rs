@@ -287,7 +287,9 @@ fn silence(silent: &BTreeMap<ReplicaId, String>) -> String {
         })
         .collect();
     match names.as_slice() {
-        [] => "the other voters are too few, though all of them answer".to_owned(),
+        [] => {
+            "the other voters are too few, though all of them answer, or only witnesses".to_owned()
+        }
         [one] => format!("voter {one} does not answer, does not store entries, or is drained"),
         _ => format!(
             "voters {} do not answer, do not store entries, or are drained",

@@ -155,7 +155,7 @@ impl World {
         let is_up = |id: ReplicaId| self.is_member_up(id);
         let stops = |id: ReplicaId| {
             let stays = |voter| voter != id && is_up(voter) && !known.is_drained(voter);
-            known.has_both_quorums(stays)
+            known.can_serve(stays)
         };
         let voters = known.voters();
         let others = voters.iter().copied().filter(|id| {
@@ -201,7 +201,7 @@ fn needs_drained(
     };
     let next = next.settled();
     let stays = |id| is_up(id) && !next.is_drained(id);
-    next.voters().into_iter().any(|id| next.is_drained(id)) && !next.has_both_quorums(stays)
+    next.voters().into_iter().any(|id| next.is_drained(id)) && !next.can_serve(stays)
 }
 
 fn asking_for(change: MemberChange) -> Request {

@@ -8,10 +8,12 @@ use super::MemberError;
 use crate::Configuration;
 
 impl Configuration {
-    /// Whether these voters can both elect a leader and commit.
+    /// Whether these voters can elect one of them, and commit. Witnesses alone cannot.
     #[must_use]
-    pub fn has_both_quorums(&self, counts: impl Fn(ReplicaId) -> bool) -> bool {
-        self.has_commit_quorum(&counts) && self.has_election_quorum(&counts)
+    pub fn can_serve(&self, counts: impl Fn(ReplicaId) -> bool) -> bool {
+        self.has_commit_quorum(&counts)
+            && self.has_election_quorum(&counts)
+            && (self.incoming.voters.iter()).any(|id| counts(*id) && self.may_lead(*id))
     }
 
     /// Checks that the drained voters of this final configuration are safe to stop.
@@ -19,7 +21,7 @@ impl Configuration {
         &self,
         is_available: impl Fn(ReplicaId) -> bool,
     ) -> Result<(), MemberError> {
-        let is_safe = self.has_both_quorums(|id| is_available(id) && !self.is_drained(id));
+        let is_safe = self.can_serve(|id| is_available(id) && !self.is_drained(id));
         match self.voters().into_iter().find(|id| self.is_drained(*id)) {
             Some(id) if !is_safe => Err(MemberError::NeedsDrained { id }),
             _ => Ok(()),
@@ -30,7 +32,7 @@ impl Configuration {
         &self,
         is_available: impl Fn(ReplicaId) -> bool,
     ) -> Result<(), MemberError> {
-        if self.has_both_quorums(&is_available) {
+        if self.can_serve(&is_available) {
             return Ok(());
         }
         let voters = self.incoming.voters.clone();
@@ -46,7 +48,7 @@ impl Configuration {
         is_available: impl Fn(ReplicaId) -> bool,
     ) -> Option<BTreeMap<ReplicaId, String>> {
         let stays = |voter| voter != id && is_available(voter) && !self.is_drained(voter);
-        if self.has_both_quorums(stays) {
+        if self.can_serve(stays) {
             return None;
         }
         let name = |id| self.members.get(&id).map(|of| of.name.clone());

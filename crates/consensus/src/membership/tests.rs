@@ -216,6 +216,19 @@ fn witnesses_alone_are_no_cluster() {
 }
 
 #[test]
+fn a_quorum_of_witnesses_needs_a_voter_that_can_lead() {
+    let mut now = configuration(&[1, 2, 3, 4], &[]);
+    now.witnesses = ids(&[3, 4]);
+    let joint = now.plan(&remove(1)).unwrap();
+    assert!(joint.check_quorum(|_| true).is_ok());
+    assert!(joint.check_quorum(|id| id != ReplicaId(2)).is_err());
+    let mut left = joint.settled();
+    assert!(left.missing_without(ReplicaId(2), |_| true).is_some());
+    left.members.get_mut(&ReplicaId(2)).unwrap().drained = true;
+    assert!(left.check_drains(|_| true).is_err());
+}
+
+#[test]
 fn a_flexible_shape_keeps_its_commit_size_as_voters_come_and_go() {
     let mut now = change(&configuration(&[1, 2, 3, 4, 5], &[6]), &flexible(4, 2));
     let sizes = |election, commit| Shape::Flexible { election, commit };

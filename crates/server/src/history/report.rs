@@ -321,9 +321,7 @@ impl ApiState {
         let (configuration, members) = (&known.configuration, known.members());
         let is_vital = |region: &String| {
             let survives = |id| members.get(&id).is_none_or(|it| it.region != *region);
-            !(configuration.has_both_quorums(survives)
-                && (configuration.voters().iter())
-                    .any(|id| survives(*id) && !configuration.is_witness(*id)))
+            !configuration.can_serve(survives)
         };
         let regions = members.values().map(|it| it.region.clone());
         regions

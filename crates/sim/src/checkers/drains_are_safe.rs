@@ -1,12 +1,12 @@
 //! A drain that is granted without force says that its server is safe to stop
-//! (docs/guides/members.md). So the other voters must form a quorum, without drained ones, and
-//! without those whose disks have hung ever since the operator asked.
+//! (docs/guides/members.md). So the other voters must form a quorum with one that can lead,
+//! without drained ones, and without those whose disks have hung ever since the operator asked.
 
 use quorate_consensus::Configuration;
 use quorate_types::ReplicaId;
 
 use super::{Verdict, Violation};
-use crate::reference::quorums::Quorum;
+use crate::reference::Quorum;
 
 /// Counts of what was checked.
 #[derive(Debug, Default)]
@@ -31,7 +31,11 @@ impl Drains {
         }
         self.checked += 1;
         let stays = |voter| voter != id && !members.is_drained(voter) && !hung.contains(&voter);
-        if Quorum::Commit.is_met(members, stays) && Quorum::Election.is_met(members, stays) {
+        let mut may_lead = members.incoming.voters.difference(&members.witnesses);
+        if Quorum::Commit.is_met(members, stays)
+            && Quorum::Election.is_met(members, stays)
+            && may_lead.any(|it| stays(*it))
+        {
             return Ok(());
         }
         Err(Violation {
