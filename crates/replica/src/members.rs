@@ -4,9 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_consensus::{
-    Configuration, MemberChange, MemberError, Output as Order, Standing, VOTERS_MAX,
-};
+use quorate_consensus::{Configuration, MemberChange, MemberError, Output as Order, Standing};
 use quorate_coord::{Command, Envelope};
 use quorate_types::{ConfigEpoch, LogIndex, Time};
 
@@ -288,11 +286,11 @@ impl Replica {
             change: Box::new(change),
             dry_run: false,
         };
-        // If this is refused, the next check tries again: perhaps the learner is still behind, or
-        // another change is in progress.
+        // If the probe fails, the next check tries again.
         self.change_members(now, call, orders, out);
     }
 
+    /// The first change that a policy wants and that is possible, so that none blocks another.
     fn change_by_policy(&self, now: Time) -> Option<MemberChange> {
         let configuration = self.consensus.configuration();
         let learners = |standing| {
@@ -303,26 +301,23 @@ impl Replica {
                     .is_some_and(|member| member.standing == standing)
             })
         };
-        if configuration.is_joint() {
-            return None;
-        }
-        if configuration.incoming.voters.len() < VOTERS_MAX
-            && let Some(id) = learners(Standing::Promoted).next()
-        {
-            return Some(MemberChange::Promote { id });
+        let is_possible = |change: &MemberChange| self.consensus.plan_members(now, change).is_ok();
+        let mut promotions = learners(Standing::Promoted).map(|id| MemberChange::Promote { id });
+        if let Some(promotion) = promotions.find(is_possible) {
+            return Some(promotion);
         }
         let silent_max = self.config.replace_silent_after?;
-        let old = self
-            .consensus
-            .progress()
-            .into_iter()
+        let replacements = |old| {
+            learners(Standing::Spare)
+                .filter(move |id| configuration.is_witness(*id) == configuration.is_witness(old))
+                .map(move |new| MemberChange::Replace { old, new })
+        };
+        (self.consensus.progress().into_iter())
             // A drained voter is down for maintenance and will return.
             .filter(|peer| configuration.is_voter(peer.id) && !configuration.is_drained(peer.id))
-            .find(|peer| now.since(peer.heard_at) > silent_max)?
-            .id;
-        let new = learners(Standing::Spare)
-            .find(|id| configuration.is_witness(*id) == configuration.is_witness(old))?;
-        Some(MemberChange::Replace { old, new })
+            .filter(|peer| now.since(peer.heard_at) > silent_max)
+            .flat_map(|peer| replacements(peer.id))
+            .find(is_possible)
     }
 }
 

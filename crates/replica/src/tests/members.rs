@@ -144,6 +144,26 @@ fn a_spare_takes_the_place_of_a_silent_voter_but_not_of_one_that_is_drained() {
     assert!(!votes(&cluster, silent) && votes(&cluster, ReplicaId(4)));
 }
 
+#[test]
+fn a_learner_that_never_starts_does_not_keep_a_spare_waiting() {
+    let mut cluster = cluster();
+    let absent = ReplicaId(5);
+    cluster.paused.insert(absent);
+    let add = MemberChange::AddLearner {
+        id: Some(absent),
+        member: Member {
+            standing: Standing::Promoted,
+            ..Member::default()
+        },
+        is_witness: false,
+    };
+    assert!(matches!(change(&mut cluster, add), Response::Members(_)));
+    let [silent, _] = followers(&cluster);
+    cluster.cut.insert(silent);
+    cluster.run(ms(20_000));
+    assert!(!votes(&cluster, silent) && votes(&cluster, ReplicaId(4)));
+}
+
 /// The connection to a leader that is removed or moved ends, and its answer is lost.
 #[test]
 fn a_change_of_the_leader_s_own_place_is_answered_though_its_answer_is_lost() {
