@@ -141,7 +141,7 @@ impl LockArgs {
             }
             Some(wait) => match tokio::time::timeout(wait, kv.lock(session, &self.name)).await {
                 Ok(result) => result,
-                Err(_) => return Err(self.not_granted(kv, wait, timeout).await.into()),
+                Err(_) => return Err(self.not_granted(kv, session, wait, timeout).await.into()),
             },
         };
         match result {
@@ -155,12 +155,19 @@ impl LockArgs {
         }
     }
 
-    /// Why the wait was in vain. Only a queue that the servers show proves a conflict.
-    async fn not_granted(&self, kv: &Kv, wait: Duration, timeout: Duration) -> Failure {
+    /// Why the wait was in vain. Only another's key in the queue proves a conflict.
+    async fn not_granted(
+        &self,
+        kv: &Kv,
+        session: &Session,
+        wait: Duration,
+        timeout: Duration,
+    ) -> Failure {
         let name = &self.name;
-        let queue = kv.range(Read::of(KeyRange::prefix(format!("{name}/"))).count_only());
+        let queue = kv.range(Read::of(KeyRange::prefix(format!("{name}/"))).limit(2));
+        let own = session.key().id.0;
         let message = match tokio::time::timeout(timeout, queue).await {
-            Ok(Ok(queue)) if queue.count > 0 => {
+            Ok(Ok(queue)) if queue.kvs.iter().any(|it| it.lease.cast_unsigned() != own) => {
                 let message = format!("lock `{name}` was not free within {wait:?}");
                 return Failure::new(Code::Conflict, message);
             }

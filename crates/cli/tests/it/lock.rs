@@ -192,3 +192,13 @@ fn a_wait_without_a_quorum_is_no_conflict() {
         said.err.contains("may be outdated").then_some(())
     });
 }
+
+#[test]
+fn a_wait_that_is_too_short_for_a_free_lock_is_no_conflict() {
+    let cluster = Cluster::start();
+    for ms in 1..=12 {
+        let (name, wait) = (format!("l{ms}"), format!("{ms}ms"));
+        let said = cluster.run(&["lock", &name, "--wait", &wait, "--", "true"]);
+        assert!(matches!(said.code, 0 | 5), "{said:?}");
+    }
+}
