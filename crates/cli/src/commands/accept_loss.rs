@@ -43,7 +43,9 @@ impl AcceptLossArgs {
             done.revision
         );
         if context.format() != Format::Json {
-            eprintln!("note: shards wait for lost nodes until you run `quorate shards drain NODE`");
+            output::note(
+                "note: shards wait for lost nodes until you run `quorate shards drain NODE`",
+            );
         }
         context.done(&done, &said)
     }

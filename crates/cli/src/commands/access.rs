@@ -382,7 +382,7 @@ fn read_password(prompt: &str) -> anyhow::Result<String> {
         let text = input::read_text(Path::new("-")).context("read the password")?;
         return Ok(text.trim_end_matches(['\r', '\n']).to_owned());
     }
-    eprint!("{prompt}");
+    std::io::Write::write_all(&mut std::io::stderr(), prompt.as_bytes())?;
     let before = tcgetattr(&stdin)?;
     let mut hidden = before.clone();
     hidden.local_modes.remove(LocalModes::ECHO);
@@ -390,7 +390,7 @@ fn read_password(prompt: &str) -> anyhow::Result<String> {
     let mut line = String::new();
     let read = stdin.read_line(&mut line);
     tcsetattr(&stdin, OptionalActions::Flush, &before)?;
-    eprintln!();
+    output::note("");
     read?;
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }

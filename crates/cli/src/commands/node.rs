@@ -401,19 +401,19 @@ impl Progress {
         self.total = self.total.max(left);
         if self.tty && self.shown != Some(left) {
             self.shown = Some(left);
-            eprint!(
+            // Progress is not worth an error.
+            let _ = write!(
+                std::io::stderr(),
                 "\r{} of {} groups handed over ",
                 self.total - left,
                 self.total
             );
-            // Progress is not worth an error.
-            let _ = std::io::stderr().flush();
         }
     }
 
     fn end(&self) {
         if self.tty {
-            eprintln!();
+            output::note("");
         }
     }
 }

@@ -165,7 +165,9 @@ async fn cancel(context: &Context, number: OperationNumber) -> anyhow::Result<u8
     let is_under_way =
         |it: &StepDetail| matches!(it.view.status, StepStatus::Running | StepStatus::Returning);
     if (find(&client, number).await).is_ok_and(|it| it.each.iter().any(is_under_way)) {
-        eprintln!("note: it waits for the steps that are under way; cancel again to stop them");
+        crate::output::note(
+            "note: it waits for the steps that are under way; cancel again to stop them",
+        );
     }
     context.done(
         &done,

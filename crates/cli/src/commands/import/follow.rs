@@ -134,7 +134,7 @@ impl Run {
         };
         keeper.abort();
         if code != 0 && self.format == Format::Table {
-            eprintln!("note: stopped; start it again to continue from here");
+            output::note("note: stopped; start it again to continue from here");
         }
         Ok(code)
     }
@@ -207,7 +207,7 @@ impl Run {
                 _ = cut_over.recv() => {
                     cutting.wanted_since.get_or_insert_with(Instant::now);
                     if self.format == Format::Table {
-                        eprintln!("cutting over: waiting until the source is quiet");
+                        output::note("cutting over: waiting until the source is quiet");
                     }
                 }
                 code = stop.next() => return Ok(Followed::Stopped(code)),

@@ -193,9 +193,9 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
     }
     if checked?.0 < 3 {
         paced.covers = None;
-        eprintln!(
+        output::note(
             "warning: below feature level 3, the limits count running steps, not nodes that are \
-             down; `quorate status` says what holds the level back"
+             down; `quorate status` says what holds the level back",
         );
     }
     let steps = plan.steps().count();

@@ -247,11 +247,15 @@ impl ImportArgs {
             output::note(format!("warning: `{name}` is not carried over"));
         }
         if file.has_password && file.option("requirepass").is_none() {
-            eprintln!("warning: the port's password is not carried over; set `sentinel.password`");
+            output::note(
+                "warning: the port's password is not carried over; set `sentinel.password`",
+            );
         }
         if file.option("tls-port").is_some() && file.options.get("port").is_none_or(|it| it != "0")
         {
-            eprintln!("warning: `port` is not carried over; the agent listens on `tls-port` only");
+            output::note(
+                "warning: `port` is not carried over; the agent listens on `tls-port` only",
+            );
         }
         let mut agent = table([("node", Some(self.node.as_str()))]);
         agent.insert("sentinel".into(), file.port(&own_host).into());
