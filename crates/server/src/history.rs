@@ -4,6 +4,7 @@
 //! It is not replicated, and no decision depends on it. Losing its file only delays advice.
 
 mod dates;
+mod expiries;
 mod failovers;
 mod report;
 mod sampler;
@@ -65,9 +66,9 @@ fn push_bounded<T>(list: &mut VecDeque<T>, item: T, max: usize) {
 impl Events {
     /// The stream and the observer of the log learn of an expiry in either order.
     fn note_connected(&mut self, session: SessionId) {
-        match self.expiries.iter_mut().rfind(|it| it.session == session) {
+        match self.expiry_of_session(session) {
             Some(expiry) => expiry.was_connected |= !expiry.was_unhealthy,
-            None => push_bounded(&mut self.connected, (session, clock::wall().0), EVENTS_MAX),
+            None => drop(self.connected.insert(session, clock::wall().0)),
         }
     }
 
@@ -108,7 +109,7 @@ impl History {
             cluster,
             quota_bytes: config.key_space.quota_bytes,
             compaction: config.key_space.auto_compaction,
-            events: Mutex::new(events.unwrap_or_default()),
+            events: Mutex::new(events.unwrap_or_default().indexed()),
             samples: Mutex::default(),
             syncs: Mutex::new([(0, Vec::new())].into()),
             log_ends: Mutex::new([LogIndex::ZERO; LOG_ENDS].into()),
@@ -196,8 +197,7 @@ impl History {
 
     /// A session's stream ended while the session lived, as when its process crashes.
     pub(crate) fn note_closed(&self, session: SessionId) {
-        let closed = (session, clock::wall().0);
-        push_bounded(&mut lock(&self.events).closed, closed, EVENTS_MAX);
+        lock(&self.events).closed.insert(session, clock::wall().0);
     }
 
     /// The trace of the failover that a node's report continues.

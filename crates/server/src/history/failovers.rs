@@ -11,7 +11,7 @@ use quorate_coord::{Event, State, TenureOf};
 use quorate_replica::AppliedEntry;
 use quorate_types::{Cause, GroupName, LogIndex, NodeName, Phase, SessionId, TraceId};
 
-use super::{EVENTS_MAX, Expiry, Failovers, lock, push_bounded};
+use super::{Expiry, Failovers, lock};
 use crate::api::ApiState;
 use crate::traces::Span;
 
@@ -202,7 +202,7 @@ impl Tracker {
                 Event::SessionEnded { session, cause } => ended.push((session.id, *cause)),
                 Event::NodeChanged { node } if self.note_node(at.state, node) => {
                     let mut events = lock(&at.api.history.events);
-                    if let Some(last) = events.expiries.iter_mut().rfind(|it| it.node == *node) {
+                    if let Some(last) = events.expiry_of_node(node) {
                         last.back_after_ms = last
                             .back_after_ms
                             .or(at.opened_ms(node).map(|it| it.saturating_sub(last.at_ms)));
@@ -245,10 +245,10 @@ impl Tracker {
         let expiry = Expiry {
             at_ms: at.unix_ms(),
             // After an older silence, the session went on through another server.
-            was_connected: (events.connected.iter())
-                .any(|(id, at_ms)| *id == session && at_ms + ttl_ms >= at.unix_ms()),
-            was_closed: (events.closed.iter())
-                .any(|(id, at_ms)| *id == session && at_ms + 2 * ttl_ms >= at.unix_ms()),
+            was_connected: (events.connected.get(&session))
+                .is_some_and(|at_ms| at_ms + ttl_ms >= at.unix_ms()),
+            was_closed: (events.closed.get(&session))
+                .is_some_and(|at_ms| at_ms + 2 * ttl_ms >= at.unix_ms()),
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             was_unhealthy: false,
             was_failing: false,
@@ -258,7 +258,7 @@ impl Tracker {
             ttl_ms,
             groups,
         };
-        push_bounded(&mut events.expiries, expiry, EVENTS_MAX);
+        events.push_expiry(expiry);
     }
 
     fn check_health(&self, at: &Moment<'_>, cause: Cause, tenure: &TenureOf) {
@@ -402,6 +402,13 @@ impl Tracker {
                 .retain(|_, it| self.open.contains_key(&it.failover));
         }
         self.gaps.shrink_to(2 * self.gaps.len());
+        // The end of a stream is only needed until its session's end has been seen here.
+        let recent_ms = ms_between(SystemTime::UNIX_EPOCH + SWEEP_INTERVAL, now);
+        let events = &mut *lock(&api.history.events);
+        for ends in [&mut events.connected, &mut events.closed] {
+            ends.retain(|id, at_ms| *at_ms >= recent_ms || self.sessions.contains_key(id));
+            ends.shrink_to(2 * ends.len());
+        }
     }
 }
 

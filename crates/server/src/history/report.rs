@@ -68,10 +68,12 @@ pub struct Events {
     pub(super) dates: super::dates::Dates,
     /// Sessions that were silent on an open stream before their expiry was noted, and when.
     #[serde(skip)]
-    pub(super) connected: VecDeque<(SessionId, u64)>,
+    pub(super) connected: foldhash::HashMap<SessionId, u64>,
     /// Sessions whose streams ended while they lived, and when.
     #[serde(skip)]
-    pub(super) closed: VecDeque<(SessionId, u64)>,
+    pub(super) closed: foldhash::HashMap<SessionId, u64>,
+    #[serde(skip)]
+    pub(super) index: super::expiries::ExpiryIndex,
 }
 
 /// One hour.

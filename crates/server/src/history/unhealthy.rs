@@ -8,7 +8,7 @@ use quorate_coord::Outage;
 use quorate_types::{Cause, NodeHealth};
 use tokio::time::{sleep, timeout};
 
-use super::{EVENTS_MAX, Expiry, Failovers, lock, push_bounded};
+use super::{Expiry, Failovers, lock};
 use crate::api::ApiState;
 
 /// The health and the release come by two sessions, in either order.
@@ -31,11 +31,7 @@ pub(super) async fn note_release(api: Arc<ApiState>, cause: Cause, mut release: 
         return;
     };
     let mut events = lock(&api.history.events);
-    if events
-        .expiries
-        .iter()
-        .any(|it| it.session == release.session)
-    {
+    if events.expiry_of_session(release.session).is_some() {
         return;
     }
     release.was_connected = problem == NodeHealth::DATABASE_SILENT;
@@ -53,5 +49,5 @@ pub(super) async fn note_release(api: Arc<ApiState>, cause: Cause, mut release: 
             .or_default()
             .add(waited);
     }
-    push_bounded(&mut events.expiries, release, EVENTS_MAX);
+    events.push_expiry(release);
 }
