@@ -38,7 +38,7 @@ use quorate_wire::api::{ApiError, Phase};
 use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -255,7 +255,8 @@ async fn accept_forever(
             }
             (metrics.http_limit_closures).increment(u64::from(slots.evict().await));
         }
-        let (place, slot) = slots.take(accepted).await;
+        let footprint = routes.admission.footprints.open(address);
+        let slot = slots.take(accepted, footprint.evicted.clone()).await;
         let tls = tls.as_ref().map(|port| port.acceptor());
         let (routes, metrics) = (Arc::clone(&routes), Arc::clone(&metrics));
         let connection = Connection {
@@ -265,10 +266,9 @@ async fn accept_forever(
             redials: Arc::clone(&redials),
         };
         let (pacer, closed) = (Arc::clone(pacer), Arc::clone(&closed));
-        let footprint = routes.admission.footprints.open(address);
         connections.spawn(async move {
             metrics.http_connections.increment(1.0);
-            let (evicted, shares) = (slot.evicted.clone(), (place, slot, Arc::clone(&footprint)));
+            let (evicted, shares) = (footprint.evicted.clone(), (slot, Arc::clone(&footprint)));
             let serving = serve(stream, shares, tls, routes, &pacer, connection);
             if let Some(Err(error)) = evicted.run_until_cancelled(footprint.measure(serving)).await {
                 metrics.http_garbage.increment(1);
@@ -290,7 +290,7 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 async fn serve(
     stream: TcpStream,
-    (place, slot, footprint): (OwnedSemaphorePermit, Arc<Slot>, Arc<Footprint>),
+    (slot, footprint): (Arc<Slot>, Arc<Footprint>),
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
     pacer: &Arc<Pacer>,
@@ -309,7 +309,7 @@ async fn serve(
         principal,
         connection,
         meter: Meter::new(Arc::clone(&routes.admission), pacer, Arc::clone(&footprint)),
-        slot,
+        slot: Arc::clone(&slot),
         footprint,
         routes: Arc::clone(&routes),
     };
@@ -321,7 +321,11 @@ async fn serve(
                 delay_redial.await;
             }
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(Socket::new(stream, pacer, place), service(principal)).await
+            serve_http(
+                Socket::new(stream, pacer, Arc::clone(&slot)),
+                service(principal),
+            )
+            .await
         }
         None => {
             let mut first = [0; 3];
@@ -332,7 +336,11 @@ async fn serve(
                 delay_redial.await;
             }
             let principal = crate::tls::anonymous();
-            serve_http(Socket::new(stream, pacer, place), service(principal)).await
+            serve_http(
+                Socket::new(stream, pacer, Arc::clone(&slot)),
+                service(principal),
+            )
+            .await
         }
     }
 }
@@ -343,7 +351,6 @@ where
 {
     let builder = limits::builder(Executor(Arc::clone(&service.footprint)));
     let send_away = service.connection.closing.clone();
-    let evicted = service.footprint.evicted.clone();
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket), service);
     let serving = async {
         let mut connection = std::pin::pin!(connection);
@@ -353,9 +360,7 @@ where
         connection.as_mut().graceful_shutdown();
         connection.await
     };
-    let served = PolledLast::new(evicted.run_until_cancelled(serving)).await;
-    // An eviction is logged and counted where it is decided.
-    served.unwrap_or(Ok(()))
+    PolledLast::new(serving).await
 }
 
 /// All routes of the client port.

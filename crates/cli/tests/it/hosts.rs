@@ -162,6 +162,32 @@ fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
 }
 
 #[test]
+fn websockets_of_watchers_cannot_keep_others_out() {
+    let mut cluster = Cluster::prepare();
+    let plain = cluster.server_command(0);
+    let mut limited = Command::new("sh");
+    limited.args(["-c", "ulimit -n 200 && exec \"$@\"", "sh"]);
+    limited.arg(plain.get_program()).args(plain.get_args());
+    let _first = Process::spawn(limited.stderr(Stdio::null()));
+    cluster.start_server(1);
+    await_writes(&cluster, 0);
+    let upgrade = "GET /v3/watch HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+        Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
+    let watcher = |_| {
+        let mut socket = TcpStream::connect(cluster.endpoint(0).replace("http://", "")).unwrap();
+        let patience = std::time::Duration::from_secs(20);
+        socket.set_read_timeout(Some(patience)).unwrap();
+        socket.write_all(upgrade.as_bytes()).unwrap();
+        let mut status = [0; 12];
+        socket.read_exact(&mut status).unwrap();
+        assert_eq!(&status, b"HTTP/1.1 101");
+        socket
+    };
+    let _watchers = Vec::from_iter((0..120).map(watcher));
+    run(&mut ask(&cluster.endpoint(0), &["kv", "put", "a", "1"])).ok();
+}
+
+#[test]
 fn a_clone_of_a_server_is_refused_and_named() {
     let mut cluster = Cluster::start();
     let (original, copy) = (

@@ -57,24 +57,26 @@ impl Slots {
         }
     }
 
-    /// Waits for a free slot. The socket keeps the permit, and the connection's task the slot.
-    pub(super) async fn take(self: &Arc<Self>, serial: u64) -> (OwnedSemaphorePermit, Arc<Slot>) {
+    /// Waits for a free slot. `evicted` is cancelled when the connection has to close.
+    pub(super) async fn take(
+        self: &Arc<Self>,
+        serial: u64,
+        evicted: CancellationToken,
+    ) -> Arc<Slot> {
         let permit = Arc::clone(&self.free).acquire_owned().await;
-        let slot = Slot {
+        (self.lock()).insert(serial, (Instant::now(), evicted));
+        Arc::new(Slot {
             slots: Arc::clone(self),
             serial,
-            evicted: CancellationToken::new(),
-        };
-        (self.lock()).insert(serial, (Instant::now(), slot.evicted.clone()));
-        (permit.expect("it is never closed"), Arc::new(slot))
+            _permit: permit.expect("it is never closed"),
+        })
     }
 }
 
 pub(super) struct Slot {
     slots: Arc<Slots>,
     serial: u64,
-    /// Cancelled when the connection has to close.
-    pub(super) evicted: CancellationToken,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Slot {
@@ -99,11 +101,15 @@ mod tests {
         let slots = Slots::new(RECENT + 10);
         let mut open = Vec::new();
         while !slots.is_full(false) {
-            open.push(slots.take(open.len() as u64).await);
+            let evicted = CancellationToken::new();
+            open.push((
+                evicted.clone(),
+                slots.take(open.len() as u64, evicted).await,
+            ));
         }
         open[10].1.protect();
         assert!(slots.evict().await);
-        let evicted = open.iter().filter(|it| it.1.evicted.is_cancelled());
+        let evicted = open.iter().filter(|it| it.0.is_cancelled());
         assert_eq!(Vec::from_iter(evicted.map(|it| it.1.serial)), [9]);
         open.iter().for_each(|it| it.1.protect());
         assert!(!slots.evict().await);

@@ -7,9 +7,9 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::pacer::{Paced, Pacer};
+use super::slots::Slot;
 
 /// The bytes of one turn.
 const TURN_BYTES: usize = 128 << 10;
@@ -64,18 +64,18 @@ pub(super) struct Socket<S> {
     writing: Direction,
     /// Since when the connection has read without a break.
     reads_since: Option<Instant>,
-    /// The socket owns its place, because a WebSocket outlives its HTTP connection.
-    _place: OwnedSemaphorePermit,
+    /// The socket owns its slot, because a WebSocket outlives its HTTP connection.
+    _slot: Arc<Slot>,
 }
 
 impl<S> Socket<S> {
-    pub(super) fn new(stream: S, pacer: &Arc<Pacer>, place: OwnedSemaphorePermit) -> Self {
+    pub(super) fn new(stream: S, pacer: &Arc<Pacer>, slot: Arc<Slot>) -> Self {
         Self {
             stream,
             reading: Direction::new(pacer),
             writing: Direction::new(pacer),
             reads_since: None,
-            _place: place,
+            _slot: slot,
         }
     }
 }
