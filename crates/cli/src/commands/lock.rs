@@ -25,7 +25,7 @@ COMMAND finds QUORATE_LOCK_NAME, QUORATE_LOCK_KEY and QUORATE_FENCING_TOKEN in i
 its standard input is empty. The token rises with each holder, so that the resource that COMMAND \
 writes to can refuse smaller ones. When COMMAND exits, the lock is released, and this command exits \
 with the same code. If the lock is lost, COMMAND is stopped before anybody else can take it, and \
-the exit code is 7.
+the exit code is 7. Without COMMAND, this command itself exits by then.
 
 Examples:
   quorate lock backup -- ./backup.sh             waits for the lock, then runs ./backup.sh
@@ -72,8 +72,14 @@ impl LockArgs {
         let outcome = self
             .with_session(context, &kv, &session, events, margins)
             .await;
+        // A failure is reported before the session can end: without COMMAND, only the exit tells
+        // of a loss.
+        let patience = match outcome {
+            Ok(_) => Duration::MAX,
+            Err(_) => time_left(&session, margins),
+        };
         // Releases the lock, or the place in the queue, at once.
-        if let Err(error) = session.close().await {
+        if let Ok(Err(error)) = tokio::time::timeout(patience, session.close()).await {
             output::note(format!("note: {:#}", anyhow::Error::new(error)));
         }
         outcome
@@ -123,6 +129,7 @@ impl LockArgs {
         }
         tokio::select! {
             lost = lost => Err(lost.into()),
+            lost = lapse(session, margins) => Err(lost.into()),
             code = stop.next() => Ok(code),
         }
     }
@@ -141,7 +148,7 @@ impl LockArgs {
             }
             Some(wait) => match tokio::time::timeout(wait, kv.lock(session, &self.name)).await {
                 Ok(result) => result,
-                Err(_) => return Err(self.not_granted(kv, session, wait, timeout).await.into()),
+                Err(_) => return Err(self.not_granted(kv, session, wait).await.into()),
             },
         };
         match result {
@@ -156,17 +163,11 @@ impl LockArgs {
     }
 
     /// Why the wait was in vain. Only another's key in the queue proves a conflict.
-    async fn not_granted(
-        &self,
-        kv: &Kv,
-        session: &Session,
-        wait: Duration,
-        timeout: Duration,
-    ) -> Failure {
+    async fn not_granted(&self, kv: &Kv, session: &Session, wait: Duration) -> Failure {
         let name = &self.name;
         let queue = kv.range(Read::of(KeyRange::prefix(format!("{name}/"))).limit(2));
         let own = session.key().id.0;
-        let message = match tokio::time::timeout(timeout, queue).await {
+        let message = match tokio::time::timeout(Duration::from_secs(1), queue).await {
             Ok(Ok(queue)) if queue.kvs.iter().any(|it| it.lease.cast_unsigned() != own) => {
                 let message = format!("lock `{name}` was not free within {wait:?}");
                 return Failure::new(Code::Conflict, message);
@@ -252,6 +253,21 @@ impl LockArgs {
 
 fn lost(why: &str) -> Failure {
     Failure::new(Code::Lost, format!("the lock is lost: {why}"))
+}
+
+/// For how long the session is still confirmed, less the margin before its end.
+fn time_left(session: &Session, margins: Margins) -> Duration {
+    let left = |until| margins.deadlines(until).1.since(clock::now());
+    session.valid_until().map_or(Duration::ZERO, left)
+}
+
+/// Waits until the servers are about to end the session, whether or not they can say so.
+async fn lapse(session: &Session, margins: Margins) -> Failure {
+    while !time_left(session, margins).is_zero() {
+        // In short steps, since timers do not count the time that the machine sleeps.
+        tokio::time::sleep(time_left(session, margins).min(Duration::from_millis(100))).await;
+    }
+    lost("its session was not confirmed in time")
 }
 
 /// Waits until the session has ended.

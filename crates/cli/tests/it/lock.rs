@@ -202,3 +202,17 @@ fn a_wait_that_is_too_short_for_a_free_lock_is_no_conflict() {
         assert!(matches!(said.code, 0 | 5), "{said:?}");
     }
 }
+
+#[test]
+fn a_lock_without_a_command_is_given_up_when_no_server_confirms_it() {
+    let mut cluster = Cluster::start();
+    let output = cluster.directory().join("held");
+    let mut command = cluster.quorate(&["--timeout", "10m", "lock", "l", "--ttl", "2s"]);
+    let mut holder = Process::spawn(command.stdout(std::fs::File::create(&output).unwrap()));
+    eventually("it holds", || {
+        let said = std::fs::read_to_string(&output).unwrap();
+        said.contains("holds").then_some(())
+    });
+    (0..3).for_each(|at| cluster.kill_server(at));
+    assert_eq!(holder.wait(), 7);
+}
