@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_consensus::{Configuration, MemberChange, MemberError, Output as Order, Standing};
 use quorate_coord::{Command, Envelope};
-use quorate_types::{ConfigEpoch, LogIndex, Time};
+use quorate_types::{ConfigEpoch, LogIndex, ReplicaId, Time};
 
 use crate::call::{MembersRefused, Refusal, RefusedBecause, Request, Response};
 use crate::output::Output;
@@ -307,12 +307,19 @@ impl Replica {
             return Some(promotion);
         }
         let silent_max = self.config.replace_silent_after?;
+        let peers = self.consensus.progress();
+        // A dead spare of an idle cluster is not behind, and a removal cannot be undone.
+        let answers = |id: &ReplicaId| {
+            let timeout = self.consensus.detection_timeout();
+            (peers.iter()).any(|it| it.id == *id && now.since(it.heard_at) < timeout)
+        };
         let replacements = |old| {
             learners(Standing::Spare)
+                .filter(answers)
                 .filter(move |id| configuration.is_witness(*id) == configuration.is_witness(old))
                 .map(move |new| MemberChange::Replace { old, new })
         };
-        (self.consensus.progress().into_iter())
+        (peers.iter())
             // A drained voter is down for maintenance and will return.
             .filter(|peer| configuration.is_voter(peer.id) && !configuration.is_drained(peer.id))
             .filter(|peer| now.since(peer.heard_at) > silent_max)

@@ -145,6 +145,18 @@ fn a_spare_takes_the_place_of_a_silent_voter_but_not_of_one_that_is_drained() {
 }
 
 #[test]
+fn a_silent_spare_takes_no_place_until_it_is_back() {
+    let mut cluster = cluster();
+    let ([silent, _], spare) = (followers(&cluster), ReplicaId(4));
+    cluster.cut.extend([silent, spare]);
+    cluster.run(ms(20_000));
+    assert!(votes(&cluster, silent) && !votes(&cluster, spare));
+    cluster.cut.remove(&spare);
+    cluster.run(ms(3_000));
+    assert!(!votes(&cluster, silent) && votes(&cluster, spare));
+}
+
+#[test]
 fn a_learner_that_never_starts_does_not_keep_a_spare_waiting() {
     let mut cluster = cluster();
     let absent = ReplicaId(5);
