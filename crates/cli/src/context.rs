@@ -163,8 +163,8 @@ impl Context {
         if !careful.asks() {
             return Ok(());
         }
-        eprint!("{} [y/N] ", quorate_text::printable(question));
-        std::io::stderr().flush()?;
+        let question = quorate_text::printable(question);
+        write!(std::io::stderr(), "{question} [y/N] ")?;
         let answer = tokio::task::spawn_blocking(|| {
             let mut answer = String::new();
             std::io::stdin().read_line(&mut answer).map(|_| answer)

@@ -261,12 +261,18 @@ fn time_left(session: &Session, margins: Margins) -> Duration {
     session.valid_until().map_or(Duration::ZERO, left)
 }
 
-/// Waits until the servers are about to end the session, whether or not they can say so.
+/// Waits until the servers are about to end the session, whether or not they can say so. The
+/// process then exits before they do.
 async fn lapse(session: &Session, margins: Margins) -> Failure {
     while !time_left(session, margins).is_zero() {
         // In short steps, since timers do not count the time that the machine sleeps.
         tokio::time::sleep(time_left(session, margins).min(Duration::from_millis(100))).await;
     }
+    // The last lines may wait for a stalled reader, but the exit must not.
+    std::thread::spawn(move || {
+        std::thread::sleep(margins.kill_before / 2);
+        std::process::exit(Code::Lost as i32);
+    });
     lost("its session was not confirmed in time")
 }
 
