@@ -286,7 +286,7 @@ impl Replica {
             change: Box::new(change),
             dry_run: false,
         };
-        // If the probe fails, the next check tries again.
+        // If the voters' disks do not answer the probe, the next check tries again.
         self.change_members(now, call, orders, out);
     }
 
@@ -308,7 +308,8 @@ impl Replica {
         }
         let silent_max = self.config.replace_silent_after?;
         let peers = self.consensus.progress();
-        // A dead spare of an idle cluster is not behind, and a removal cannot be undone.
+        // In an idle cluster, a dead spare still looks caught up. It must not replace a voter,
+        // since a removal cannot be undone.
         let answers = |id: &ReplicaId| {
             let timeout = self.consensus.detection_timeout();
             (peers.iter()).any(|it| it.id == *id && now.since(it.heard_at) < timeout)

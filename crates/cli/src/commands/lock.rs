@@ -261,14 +261,14 @@ fn time_left(session: &Session, margins: Margins) -> Duration {
     session.valid_until().map_or(Duration::ZERO, left)
 }
 
-/// Waits until the servers are about to end the session, whether or not they can say so. The
-/// process then exits before they do.
+/// Waits until the session's lease is about to run out by the local clock, and then makes this
+/// process exit before it does.
 async fn lapse(session: &Session, margins: Margins) -> Failure {
     while !time_left(session, margins).is_zero() {
-        // In short steps, since timers do not count the time that the machine sleeps.
+        // In short steps, since timers stop while the machine is suspended.
         tokio::time::sleep(time_left(session, margins).min(Duration::from_millis(100))).await;
     }
-    // The last lines may wait for a stalled reader, but the exit must not.
+    // A normal exit flushes the output, which can block. Exit by force before the lock ends.
     std::thread::spawn(move || {
         std::thread::sleep(margins.kill_before / 2);
         std::process::exit(Code::Lost as i32);

@@ -39,8 +39,8 @@ impl State {
         self.kv.write_own(RECOVERED_KEYS_PREFIX, vec![change]);
     }
 
-    /// Raises all numbers above those that one lost history may have used. Only before
-    /// [`restored`](Self::restored), which must run once: it needs the sessions that it ends.
+    /// Raises revisions and change numbers by one epoch. To skip epochs, call this before
+    /// [`restored`](Self::restored): repeating that would forget the TTLs of the ended sessions.
     pub fn skip_epoch(&mut self) {
         self.revision = Revision(self.revision.0 + RESTORE_RAISE);
         self.kv.raise(RESTORE_RAISE);
