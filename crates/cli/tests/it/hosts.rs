@@ -15,6 +15,13 @@ fn log_of(cluster: &Cluster, at: usize) -> String {
     std::fs::read_to_string(cluster.log_path(at)).unwrap()
 }
 
+fn with_200_files(plain: &Command) -> Command {
+    let mut limited = Command::new("sh");
+    limited.args(["-c", "ulimit -n 200 && exec \"$@\"", "sh"]);
+    limited.arg(plain.get_program()).args(plain.get_args());
+    limited
+}
+
 fn ask(endpoint: &str, arguments: &[&str]) -> Command {
     let mut command = quorate();
     command
@@ -124,9 +131,7 @@ fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
 fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
     let mut cluster = Cluster::prepare();
     let plain = cluster.server_command(0);
-    let mut limited = Command::new("sh");
-    limited.args(["-c", "ulimit -n 200 && exec \"$@\"", "sh"]);
-    limited.arg(plain.get_program()).args(plain.get_args());
+    let mut limited = with_200_files(&plain);
     let log = std::fs::File::create(cluster.log_path(0)).unwrap();
     let first = Process::spawn(limited.stderr(log));
     cluster.start_server(1);
@@ -165,9 +170,7 @@ fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
 fn websockets_of_watchers_cannot_keep_others_out() {
     let mut cluster = Cluster::prepare();
     let plain = cluster.server_command(0);
-    let mut limited = Command::new("sh");
-    limited.args(["-c", "ulimit -n 200 && exec \"$@\"", "sh"]);
-    limited.arg(plain.get_program()).args(plain.get_args());
+    let mut limited = with_200_files(&plain);
     let _first = Process::spawn(limited.stderr(Stdio::null()));
     cluster.start_server(1);
     await_writes(&cluster, 0);
