@@ -212,7 +212,7 @@ pub enum MemberError {
         max: u64,
     },
     /// Start it, or wait until the leader reaches it.
-    #[error("learner {id} has not answered the leader yet")]
+    #[error("learner {id} does not answer the leader, or stores no entries")]
     Unheard {
         /// The learner.
         id: ReplicaId,
@@ -672,15 +672,21 @@ impl<C: Payload> Consensus<C> {
             _ => {}
         }
         let next = current.plan(change)?;
-        if let MemberChange::Promote { id } | MemberChange::Replace { new: id, .. } = change {
-            self.check_caught_up(*id)?;
-        }
+        let learner = match change {
+            MemberChange::Promote { id } | MemberChange::Replace { new: id, .. } => Some(*id),
+            _ => None,
+        };
+        learner.map_or(Ok(()), |id| self.check_caught_up(id))?;
         if next.is_joint() {
             next.check_quorum(is_available)?;
             next.settled().check_drains(is_available)?;
             self.check_witnesses(&next)?;
         }
-        Ok(next)
+        // In an idle cluster, a dead learner still looks caught up.
+        match learner.filter(|id| !is_available(*id)) {
+            Some(id) => Err(MemberError::Unheard { id }),
+            None => Ok(next),
+        }
     }
 
     /// Begins a change of the membership as the leader. This leader or later ones complete it. It

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_consensus::{Configuration, MemberChange, MemberError, Output as Order, Standing};
 use quorate_coord::{Command, Envelope};
-use quorate_types::{ConfigEpoch, LogIndex, ReplicaId, Time};
+use quorate_types::{ConfigEpoch, LogIndex, Time};
 
 use crate::call::{MembersRefused, Refusal, RefusedBecause, Request, Response};
 use crate::output::Output;
@@ -47,6 +47,16 @@ pub(crate) struct Membership {
     waiting: Vec<(ConfigEpoch, Origin)>,
     /// At the leader: when to check policies next.
     policy_at: Time,
+    /// No voter is replaced for its silence before this time.
+    replacing_at: Time,
+}
+
+impl Membership {
+    /// The voters may have been paused with this server, so they get as long again to answer.
+    pub(crate) fn note_stall(&mut self, now: Time, stall: Duration, silent_max: Option<Duration>) {
+        let grace = stall.min(silent_max.unwrap_or_default());
+        self.replacing_at = self.replacing_at.max(now + grace);
+    }
 }
 
 impl Replica {
@@ -306,21 +316,14 @@ impl Replica {
         if let Some(promotion) = promotions.find(is_possible) {
             return Some(promotion);
         }
-        let silent_max = self.config.replace_silent_after?;
-        let peers = self.consensus.progress();
-        // In an idle cluster, a dead spare still looks caught up. It must not replace a voter,
-        // since a removal cannot be undone.
-        let answers = |id: &ReplicaId| {
-            let timeout = self.consensus.detection_timeout();
-            (peers.iter()).any(|it| it.id == *id && now.since(it.heard_at) < timeout)
-        };
+        let is_awake = now >= self.membership.replacing_at;
+        let silent_max = self.config.replace_silent_after.filter(|_| is_awake)?;
         let replacements = |old| {
             learners(Standing::Spare)
-                .filter(answers)
                 .filter(move |id| configuration.is_witness(*id) == configuration.is_witness(old))
                 .map(move |new| MemberChange::Replace { old, new })
         };
-        (peers.iter())
+        (self.consensus.progress().into_iter())
             // A drained voter is down for maintenance and will return.
             .filter(|peer| configuration.is_voter(peer.id) && !configuration.is_drained(peer.id))
             .filter(|peer| now.since(peer.heard_at) > silent_max)

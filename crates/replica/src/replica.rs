@@ -664,6 +664,8 @@ impl Replica {
             self.stalls.0 += 1;
             self.stalls.1 += now.since(self.due);
             self.disk.paused(self.last_step, now);
+            let silent_max = self.config.replace_silent_after;
+            (self.membership).note_stall(now, now.since(self.last_step), silent_max);
         }
         match &mut self.lead {
             Some(lead) if is_late => lead.note_stall(now.since(self.last_step)),

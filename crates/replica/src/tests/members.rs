@@ -157,6 +157,39 @@ fn a_silent_spare_takes_no_place_until_it_is_back() {
 }
 
 #[test]
+fn a_pause_of_all_servers_is_no_silence_of_a_voter() {
+    let mut cluster = cluster();
+    let [late, _] = followers(&cluster);
+    cluster.paused.extend((1..=4).map(ReplicaId));
+    cluster.run(ms(20_000));
+    cluster.paused.retain(|id| *id == late);
+    cluster.run(ms(1_000));
+    assert!(votes(&cluster, late));
+    cluster.run(ms(20_000));
+    assert!(!votes(&cluster, late));
+}
+
+#[test]
+fn a_learner_that_has_just_died_or_whose_disk_hangs_gets_no_vote() {
+    for is_dead in [true, false] {
+        let mut cluster = cluster();
+        let ([old, _], new) = (followers(&cluster), ReplicaId(4));
+        match is_dead {
+            true => cluster.cut.insert(new),
+            false => cluster.stuck.insert(new),
+        };
+        for refused in [
+            MemberChange::Replace { old, new },
+            MemberChange::Promote { id: new },
+        ] {
+            let response = change(&mut cluster, refused);
+            assert!(matches!(response, Response::MembersRefused(_)));
+            assert!(votes(&cluster, old) && !votes(&cluster, new));
+        }
+    }
+}
+
+#[test]
 fn a_learner_that_never_starts_does_not_keep_a_spare_waiting() {
     let mut cluster = cluster();
     let absent = ReplicaId(5);
