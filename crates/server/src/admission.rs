@@ -18,6 +18,7 @@ pub(crate) mod read_ahead;
 mod registry;
 pub(crate) mod report;
 mod slow_streams;
+mod trailing;
 pub(crate) mod turn;
 mod unread;
 mod witness_log;
@@ -267,6 +268,10 @@ impl Admission {
         for share in &self.shares {
             (share.round_trip_us).store(round_trip.as_micros() as u64, Ordering::Relaxed);
         }
+    }
+
+    fn round_trip(&self) -> Duration {
+        Duration::from_micros(self.shares[0].round_trip_us.load(Ordering::Relaxed))
     }
 
     /// Counts a client's request against its user's rate limit. The server's own have none.

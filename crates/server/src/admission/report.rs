@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::Budget;
 use super::cgroup::Cgroups;
 use super::pressure::Pressure;
+use super::trailing::Trailing;
 use crate::api::ApiState;
 use crate::throttle::Throttle;
 
@@ -124,19 +125,27 @@ fn release_free_pages() {
 /// Samples how long committed entries wait to be applied. It sleeps while nothing is applied.
 async fn follow_lag(api: &ApiState) {
     let mut changes = api.publisher.changes();
-    let mut sends_snapshot = false;
-    while sends_snapshot || changes.changed().await.is_ok() {
+    let (mut trailing, mut is_outrun) = (Trailing::default(), false);
+    while is_outrun || changes.changed().await.is_ok() {
         let Some(status) = api.calls.status().await else {
             return;
         };
         // A flood could compact the log behind each snapshot before that has arrived.
-        sends_snapshot = status.progress.iter().any(|peer| {
+        let sends_snapshot = status.progress.iter().any(|peer| {
             matches!(peer.state, PeerState::Snapshot { .. })
                 && crate::clock::now().since(peer.heard_at) < PEER_SILENCE_MAX
         });
-        if sends_snapshot
-            && api.publisher.version().state.overload().mode() == ClusterMode::Degraded
-        {
+        let round_trip = api.calls.admission.round_trip();
+        let trails = trailing.check(Instant::now(), round_trip, || {
+            let configuration = Arc::clone(&api.membership.borrow().configuration);
+            let voters = (status.progress.iter()).filter(|it| configuration.is_voter(it.id));
+            (
+                status.commit,
+                voters.map(|it| (it.id, it.matched)).collect(),
+            )
+        });
+        is_outrun = sends_snapshot || trails;
+        if is_outrun && api.publisher.version().state.overload().mode() == ClusterMode::Degraded {
             api.calls.admission.memory.lag.note(Instant::now());
         }
         let (since, mut applied) = (
