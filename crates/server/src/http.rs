@@ -47,7 +47,7 @@ use tonic::codegen::Service as _;
 
 use self::kind::Kind;
 use self::meter::Meter;
-use self::pacer::{Paced, Pacer, yield_to_ready};
+use self::pacer::{Paced, Pacer, Pacers, yield_to_ready};
 pub(crate) use self::send_away::Connection;
 use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
@@ -206,10 +206,15 @@ impl Clients {
 async fn accept_until(parts: ClientListener, left: oneshot::Receiver<()>) {
     let leaving = CancellationToken::new();
     let mut connections = JoinSet::new();
-    let pacer = Pacer::new(tokio::runtime::Handle::current().metrics().num_workers());
-    let _pacing = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&pacer).run()));
+    let threads = tokio::runtime::Handle::current().metrics().num_workers();
+    let pacers = Pacers {
+        normal: Pacer::new(threads),
+        vital: Pacer::new(threads),
+    };
+    let _pacing = [&pacers.normal, &pacers.vital]
+        .map(|it| AbortOnDropHandle::new(tokio::spawn(Arc::clone(it).run())));
     tokio::select! {
-        () = accept_forever(parts, &pacer, &leaving, &mut connections) => {}
+        () = accept_forever(parts, &pacers, &leaving, &mut connections) => {}
         _ = left => {}
     }
     leaving.cancel();
@@ -218,7 +223,7 @@ async fn accept_until(parts: ClientListener, left: oneshot::Receiver<()>) {
 
 async fn accept_forever(
     parts: ClientListener,
-    pacer: &Arc<Pacer>,
+    pacers: &Pacers,
     leaving: &CancellationToken,
     connections: &mut JoinSet<()>,
 ) {
@@ -230,7 +235,8 @@ async fn accept_forever(
         metrics,
     } = parts;
     let routes = Arc::new(routes);
-    let (slots, redials) = (Slots::new(connections_max), Arc::<Redials>::default());
+    let slots = Slots::new(connections_max, metrics.http_connections.clone());
+    let redials = Arc::<Redials>::default();
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
     for accepted in 0_u64.. {
         while connections.try_join_next().is_some() {}
@@ -265,11 +271,10 @@ async fn accept_forever(
             closing: leaving.child_token(),
             redials: Arc::clone(&redials),
         };
-        let (pacer, closed) = (Arc::clone(pacer), Arc::clone(&closed));
+        let (pacers, closed) = (pacers.clone(), Arc::clone(&closed));
         connections.spawn(async move {
-            metrics.http_connections.increment(1.0);
             let (evicted, shares) = (footprint.evicted.clone(), (slot, Arc::clone(&footprint)));
-            let serving = serve(stream, shares, tls, routes, &pacer, connection);
+            let serving = serve(stream, shares, tls, routes, &pacers, connection);
             if let Some(Err(error)) = evicted.run_until_cancelled(footprint.measure(serving)).await {
                 metrics.http_garbage.increment(1);
                 let is_limit = limits::is_exceeded(error.as_ref());
@@ -281,7 +286,6 @@ async fn accept_forever(
                     tracing::debug!(%address, %error, "a client's connection failed");
                 }
             }
-            metrics.http_connections.decrement(1.0);
         });
     }
 }
@@ -293,11 +297,11 @@ async fn serve(
     (slot, footprint): (Arc<Slot>, Arc<Footprint>),
     tls: Option<tokio_rustls::TlsAcceptor>,
     routes: Arc<Routes>,
-    pacer: &Arc<Pacer>,
+    pacers: &Pacers,
     connection: Connection,
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
-    let host = connection.address.ip();
+    let (host, pacer) = (connection.address.ip(), &pacers.normal);
     let is_redial = connection.redials.is_expected(host, connection.accepted_at);
     // Only for HTTP/2, so that no probe waits.
     let delay_redial = async {
@@ -308,7 +312,11 @@ async fn serve(
     let service = |principal| Service {
         principal,
         connection,
-        meter: Meter::new(Arc::clone(&routes.admission), pacer, Arc::clone(&footprint)),
+        meter: Meter::new(
+            Arc::clone(&routes.admission),
+            pacers,
+            Arc::clone(&footprint),
+        ),
         slot: Arc::clone(&slot),
         footprint,
         routes: Arc::clone(&routes),

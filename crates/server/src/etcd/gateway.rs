@@ -34,6 +34,8 @@ use super::answers::Large;
 use super::watch::Mailbox;
 use crate::admission::Admission;
 use crate::admission::blocking::run_admitted;
+use crate::http::meter::Meter;
+use crate::http::pacer::{Lane, Paced};
 use body::{Trouble, Values};
 use codec::Raw;
 
@@ -175,27 +177,29 @@ fn method(pool: &DescriptorPool, service: &str, name: &str, admission: &Arc<Admi
 type Client = tonic::client::Grpc<Router>;
 
 async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response {
-    let (parts, body) = request.into_parts();
-    let principal = parts.extensions.get::<Principal>().cloned();
+    let (mut parts, body) = request.into_parts();
+    let values = Values::new(body, parts.extensions.remove::<Arc<Lane>>().map(Paced::new));
     let wrap = Wrap {
         metadata: metadata(&parts.headers),
-        principal,
+        principal: parts.extensions.remove(),
+        meter: parts.extensions.remove(),
     };
     // Calls inside the process need only the limits that the service sets.
     let mut client = Client::new(grpc).max_decoding_message_size(usize::MAX);
     let Ok(()) = client.ready().await;
     let answered = if method.takes_stream {
-        exchange(client, &method, wrap, body).await
+        exchange(client, &method, wrap, values).await
     } else {
-        ask(client, &method, wrap, body).await
+        ask(client, &method, wrap, values).await
     };
     answered.unwrap_or_else(|refused| refused)
 }
 
-/// The metadata and principal of a call.
+/// What a call takes along beside its messages.
 struct Wrap {
     metadata: MetadataMap,
     principal: Option<Principal>,
+    meter: Option<Arc<Meter>>,
 }
 
 impl Wrap {
@@ -204,6 +208,9 @@ impl Wrap {
         *request.metadata_mut() = self.metadata;
         if let Some(principal) = self.principal {
             request.extensions_mut().insert(principal);
+        }
+        if let Some(meter) = self.meter {
+            request.extensions_mut().insert(meter);
         }
         request
     }
@@ -237,11 +244,11 @@ async fn ask(
     mut client: Client,
     method: &Arc<Method>,
     wrap: Wrap,
-    body: Body,
+    values: Values,
 ) -> Result<Response, Response> {
-    let json = Values::new(body).only().await;
-    let message =
-        encode(method, json.map(Option::unwrap_or_default)).map_err(|status| error(&status))?;
+    let json = values.only().await;
+    let message = json.and_then(|it| encode(method, &it.unwrap_or_default()));
+    let message = message.map_err(|it| error(&Status::invalid_argument(it.into_message())))?;
     let request = wrap.request(message);
     if method.gives_stream {
         let answered = client
@@ -265,16 +272,14 @@ async fn exchange(
     mut client: Client,
     method: &Arc<Method>,
     wrap: Wrap,
-    body: Body,
+    mut values: Values,
 ) -> Result<Response, Response> {
-    let mut values = Values::new(body);
     let (sender, receiver) = mpsc::channel(QUEUE_MESSAGES);
     // etcd's gateway returns `UNKNOWN` here, but `INVALID_ARGUMENT` for calls without a stream.
-    let unknown = |status: Status| error(&Status::unknown(status.message()));
-    let first = values.next().await;
-    let ended = first == Ok(None);
-    if !ended {
-        let message = encode(method, first.map(Option::unwrap_or_default)).map_err(unknown)?;
+    let unknown = |trouble: Trouble| error(&Status::unknown(trouble.into_message()));
+    let first = next_message(method, &mut values).await.map_err(unknown)?;
+    let ended = first.is_none();
+    if let Some(message) = first {
         let queued = sender.try_send(message);
         assert!(queued.is_ok(), "the queue is new");
     }
@@ -298,28 +303,20 @@ async fn exchange(
 /// Passes the caller's further messages on. A malformed one ends the input without an error, as in
 /// etcd.
 async fn feed(method: &Method, values: &mut Values, to: &mpsc::Sender<Bytes>) {
-    while let Ok(Some(json)) = values.next().await {
-        let Ok(message) = encode(method, Ok(json)) else {
-            return;
-        };
+    while let Ok(Some(message)) = next_message(method, values).await {
         if to.send(message).await.is_err() {
             return;
         }
     }
 }
 
-fn encode(method: &Method, json: Result<serde_json::Value, Trouble>) -> Result<Bytes, Status> {
-    let malformed = match json {
-        Ok(json) => match json::read(&json, &method.input) {
-            Ok(message) => return Ok(message.encode_to_vec().into()),
-            Err(malformed) => malformed,
-        },
-        Err(Trouble::Malformed(malformed)) => malformed,
-        Err(Trouble::TooLarge) => "etcdserver: request is too large".to_owned(),
-        // Nobody is there to read it.
-        Err(Trouble::Gone) => "the request body ended early".to_owned(),
-    };
-    Err(Status::invalid_argument(malformed))
+async fn next_message(method: &Method, values: &mut Values) -> Result<Option<Bytes>, Trouble> {
+    values.next(|it| encode(method, &it)).await?.transpose()
+}
+
+fn encode(method: &Method, json: &serde_json::Value) -> Result<Bytes, Trouble> {
+    let message = json::read(json, &method.input).map_err(Trouble::Malformed)?;
+    Ok(message.encode_to_vec().into())
 }
 
 /// A large read keeps its seat until this is done.

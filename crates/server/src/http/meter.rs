@@ -5,6 +5,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, Response};
@@ -14,7 +15,7 @@ use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use quorate_replica::Refusal;
 
 use super::kind::{Kind, streams_requests};
-use super::pacer::{Lane, Paced, Pacer, Running};
+use super::pacer::{Lane, Paced, Pacers, Running};
 pub(crate) use super::upload::SharedIntake;
 use super::upload::{CALL_BYTES, Upload};
 use crate::admission::backlog::{BACKLOG, Backlog, Queued};
@@ -24,6 +25,8 @@ use crate::{access, etcd};
 
 /// What an open stream of keep-alives takes.
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
+/// About what a vital call takes to begin. Much of that is in other tasks, so it is not measured.
+const VITAL_CALL_TIME: Duration = Duration::from_micros(100);
 /// What a transaction's comparison or operation takes until it is answered.
 const ENTRY_BYTES: usize = 600;
 /// Small pieces of streams are never refused while their connection has less than this to send.
@@ -42,6 +45,7 @@ pub(crate) struct Meter {
     lane: Arc<Lane>,
     /// For the tasks that streams spawn. They never end, so they would starve new calls in `lane`.
     background_lane: Arc<Lane>,
+    vital_lane: Arc<Lane>,
     backlog: Arc<Backlog>,
     footprint: Arc<Footprint>,
 }
@@ -49,13 +53,14 @@ pub(crate) struct Meter {
 impl Meter {
     pub(super) fn new(
         admission: Arc<Admission>,
-        pacer: &Arc<Pacer>,
+        pacers: &Pacers,
         footprint: Arc<Footprint>,
     ) -> Arc<Self> {
         Arc::new(Self {
             admission,
-            lane: pacer.lane(),
-            background_lane: pacer.lane(),
+            lane: pacers.normal.lane(),
+            background_lane: pacers.normal.lane(),
+            vital_lane: pacers.vital.lane(),
             backlog: Arc::default(),
             footprint,
         })
@@ -87,21 +92,30 @@ impl Meter {
         if kind == Kind::Stream {
             request.extensions_mut().insert(Arc::clone(&self));
         }
-        let ((head, body), mut paced) = (request.into_parts(), Paced::new(Arc::clone(&self.lane)));
-        // A JSON stream has no length prefixes, so its messages cannot be counted.
+        let lane = match kind.is_vital() {
+            true => &self.vital_lane,
+            false => &self.lane,
+        };
+        let ((mut head, body), mut paced) = (request.into_parts(), Paced::new(Arc::clone(lane)));
+        // A JSON stream has no length prefixes. The gateway finds its messages, and paces them.
         let body = if is_stream && !is_grpc {
+            head.extensions.insert(Arc::clone(match kind.is_vital() {
+                true => &self.vital_lane,
+                false => &self.background_lane,
+            }));
             Body::new(body)
         } else {
             let mut upload = self.upload(body, &intake, kind, is_stream, is_grpc);
-            if !kind.is_vital()
-                && let Err(refusal) = paced.await_turn(|cx| upload.count_early(cx)).await
-            {
+            if let Err(refusal) = paced.await_turn(|cx| upload.count_early(cx)).await {
                 return refuse(refusal);
             }
             Body::new(upload)
         };
         let request = Request::from_parts(head, body);
         if kind.is_vital() {
+            // Only its beginning takes a turn: keep-alives on an open stream never wait.
+            paced.in_turn(|| ()).await;
+            paced.charge(VITAL_CALL_TIME);
             let response = handler(request).await;
             return match intake.check() {
                 Ok(()) if is_stream || kind == Kind::KeepAlive => {
@@ -165,7 +179,7 @@ impl Meter {
             // Its messages count apart from the call, one after the other.
             true => SharedIntake::new(self.request_intake(kind)),
         };
-        let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
+        let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.vital_lane)));
         Upload::new(body, intake, is_grpc, is_stream, turns)
     }
 

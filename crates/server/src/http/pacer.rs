@@ -18,6 +18,8 @@ use tokio::sync::Notify;
 
 /// The time slice of each thread.
 const SLICE_US: u64 = 3_000;
+/// Decoding a shorter message of a stream takes no turn, so that keep-alives never wait for one.
+pub(crate) const PACED_BYTES: usize = 1 << 10;
 /// Tasks woken for each thread in a turn. tokio ends a turn after 61, so more would pile up.
 const BATCH: usize = 48;
 /// Charged in advance, so that the waiting tasks of several lanes alternate.
@@ -92,6 +94,14 @@ impl Queue {
             }
         }
     }
+}
+
+/// New vital calls and their long messages have time slices of their own. So a flood of them does
+/// not delay the keep-alives of open streams, and no other flood delays them.
+#[derive(Clone)]
+pub(super) struct Pacers {
+    pub(super) normal: Arc<Pacer>,
+    pub(super) vital: Arc<Pacer>,
 }
 
 /// Spawn [`run`](Self::run) once, and give each task a [`Paced`]. A woken task holds nothing, so
@@ -169,7 +179,7 @@ impl Pacer {
 }
 
 /// Tasks that get one share together.
-pub(super) struct Lane {
+pub(crate) struct Lane {
     pacer: Arc<Pacer>,
     id: u64,
     /// The virtual time of its next task: it rises with the time that the lane uses.
@@ -192,7 +202,7 @@ impl Wake for WorkWaker {
 }
 
 /// One task of a lane.
-pub(super) struct Paced {
+pub(crate) struct Paced {
     lane: Arc<Lane>,
     ticket: Option<Ticket>,
     /// Set once the call has begun: it then goes before the new calls of its lane.
@@ -206,7 +216,7 @@ pub(super) struct Paced {
 }
 
 impl Paced {
-    pub(super) fn new(lane: Arc<Lane>) -> Self {
+    pub(crate) fn new(lane: Arc<Lane>) -> Self {
         Self {
             lane,
             ticket: None,
@@ -293,6 +303,12 @@ impl Paced {
         .await
     }
 
+    /// Does `work` in this task's next turn.
+    pub(crate) async fn in_turn<T>(&mut self, work: impl FnOnce() -> T) -> T {
+        poll_fn(|cx| self.poll_turn(cx)).await;
+        self.timed(work)
+    }
+
     /// Polls `work` only in this task's turns.
     pub(super) fn run<F: Future + Send + 'static>(self, work: F) -> Running<F> {
         Running {
@@ -308,10 +324,7 @@ impl Paced {
         }
         let mut paced = Self::new(Arc::clone(&self.lane));
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(async move {
-                poll_fn(|cx| paced.poll_turn(cx)).await;
-                paced.timed(|| drop(state));
-            });
+            runtime.spawn(async move { paced.in_turn(|| drop(state)).await });
         }
     }
 
@@ -361,11 +374,18 @@ impl<F: Send> Drop for Running<F> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use futures_util::FutureExt;
     use tokio::task::JoinSet;
 
     use super::*;
+
+    /// A task that never gets a turn.
+    pub(crate) fn without_time() -> Paced {
+        let paced = Paced::new(Pacer::new(1).lane());
+        paced.charge(Duration::from_secs(1));
+        paced
+    }
 
     /// Takes a whole slice, and returns how many did so before.
     async fn work(lane: Arc<Lane>, done: Arc<AtomicU64>) -> u64 {

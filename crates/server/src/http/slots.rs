@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use metrics::Gauge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
@@ -18,14 +19,16 @@ const GRACE: Duration = Duration::from_millis(150);
 
 pub(super) struct Slots {
     free: Arc<Semaphore>,
+    open: Gauge,
     /// Connections without a vital call, by serial number: when each was accepted, and its end.
     evictable: Mutex<BTreeMap<u64, (Instant, CancellationToken)>>,
 }
 
 impl Slots {
-    pub(super) fn new(count: usize) -> Arc<Self> {
+    pub(super) fn new(count: usize, open: Gauge) -> Arc<Self> {
         Arc::new(Self {
             free: Arc::new(Semaphore::new(count)),
+            open,
             evictable: Mutex::default(),
         })
     }
@@ -65,6 +68,7 @@ impl Slots {
     ) -> Arc<Slot> {
         let permit = Arc::clone(&self.free).acquire_owned().await;
         (self.lock()).insert(serial, (Instant::now(), evicted));
+        self.open.increment(1.0);
         Arc::new(Slot {
             slots: Arc::clone(self),
             serial,
@@ -89,6 +93,7 @@ impl Slot {
 impl Drop for Slot {
     fn drop(&mut self) {
         self.protect();
+        self.slots.open.decrement(1.0);
     }
 }
 
@@ -98,7 +103,7 @@ mod tests {
 
     #[tokio::test]
     async fn eviction_spares_old_connections_and_those_with_vital_calls() {
-        let slots = Slots::new(RECENT + 10);
+        let slots = Slots::new(RECENT + 10, Gauge::noop());
         let mut open = Vec::new();
         while !slots.is_full(false) {
             let evicted = CancellationToken::new();

@@ -7,6 +7,7 @@ use quorate_wire::request_items_max;
 use serde_json::Value as Json;
 
 use super::json::{self, Malformed};
+use crate::http::pacer::{PACED_BYTES, Paced};
 
 /// Largest body, or value of a stream: the largest request in base64, and its field names. The
 /// service checks the exact limit.
@@ -23,94 +24,159 @@ pub(super) enum Trouble {
     Gone,
 }
 
+impl Trouble {
+    pub(super) fn into_message(self) -> String {
+        match self {
+            Self::Malformed(malformed) => malformed,
+            Self::TooLarge => "etcdserver: request is too large".to_owned(),
+            // Nobody is there to read it.
+            Self::Gone => "the request body ended early".to_owned(),
+        }
+    }
+}
+
+/// Finds the end of a value as it arrives, and looks at each byte once.
+#[derive(Default)]
+struct Extent {
+    bytes: usize,
+    /// Its fields and list items, which grow in parsing.
+    items: usize,
+    depth: usize,
+    is_in_string: bool,
+    is_escaped: bool,
+}
+
+impl Extent {
+    /// Only an object, a list or a string has a closing mark. The parser judges all else at once.
+    fn may_be_whole(&self) -> bool {
+        self.bytes > 0 && self.depth == 0 && !self.is_in_string
+    }
+
+    /// Goes on in `json`, which begins with the value.
+    fn scan(&mut self, json: &[u8]) {
+        while !self.may_be_whole()
+            && let Some(byte) = json.get(self.bytes)
+        {
+            self.bytes += 1;
+            match byte {
+                _ if self.is_escaped => self.is_escaped = false,
+                b'"' => self.is_in_string = !self.is_in_string,
+                _ if self.is_in_string => self.is_escaped = *byte == b'\\',
+                b'{' | b'[' => (self.depth, self.items) = (self.depth + 1, self.items + 1),
+                b'}' | b']' => self.depth = self.depth.saturating_sub(1),
+                b',' => self.items += 1,
+                _ => {}
+            }
+        }
+    }
+}
+
+/// What has arrived and is not yet parsed.
+#[derive(Default)]
+struct Unparsed {
+    json: BytesMut,
+    extent: Extent,
+    is_last: bool,
+}
+
+impl Unparsed {
+    /// Whether the next value, as far as it has arrived, takes long to parse.
+    fn is_long(&mut self) -> bool {
+        self.json
+            .advance(self.json.len() - self.json.trim_ascii_start().len());
+        self.extent
+            .scan(&self.json[..self.json.len().min(PACED_BYTES)]);
+        self.extent.bytes >= PACED_BYTES
+    }
+
+    /// The next value, if it is complete.
+    fn take(&mut self) -> Result<Option<Json>, Trouble> {
+        self.extent.scan(&self.json);
+        if self.extent.items > request_items_max() {
+            return Err(Trouble::TooLarge);
+        }
+        // A short one is parsed early, so that a missing mark is reported at once.
+        if !self.extent.may_be_whole() && !self.is_last && self.json.len() >= PACED_BYTES {
+            return Ok(None);
+        }
+        let mut values = serde_json::Deserializer::from_slice(&self.json).into_iter::<Json>();
+        match values.next().transpose() {
+            Ok(value) => {
+                let taken = values.byte_offset();
+                self.json.advance(taken);
+                self.extent = Extent::default();
+                Ok(value)
+            }
+            Err(error) if error.is_eof() && !self.is_last => Ok(None),
+            Err(error) => Err(Trouble::Malformed(json::explain(&error, &self.json))),
+        }
+    }
+}
+
 pub(super) struct Values {
     body: BodyDataStream,
-    buffer: BytesMut,
-    ended: bool,
+    unparsed: Unparsed,
+    /// For a stream, whose reader is not paced.
+    turns: Option<Paced>,
 }
 
 impl Values {
-    pub(super) fn new(body: Body) -> Self {
+    pub(super) fn new(body: Body, turns: Option<Paced>) -> Self {
         Self {
             body: body.into_data_stream(),
-            buffer: BytesMut::new(),
-            ended: false,
+            unparsed: Unparsed::default(),
+            turns,
         }
     }
 
     /// The only value of a body; `None` if it is empty. Anything after the first value is ignored,
     /// as in etcd.
     pub(super) async fn only(mut self) -> Result<Option<Json>, Trouble> {
-        while !self.ended {
+        while !self.unparsed.is_last {
             self.more().await?;
         }
-        self.next().await
+        self.next(std::convert::identity).await
     }
 
-    /// The next value, as soon as it is complete.
-    pub(super) async fn next(&mut self) -> Result<Option<Json>, Trouble> {
-        // Parse only when a value may be complete. Otherwise a large one in small pieces would be
-        // parsed again with each piece.
-        let mut may_be_whole = true;
+    /// Converts the next value, as soon as it is complete. A long one waits for a turn.
+    pub(super) async fn next<T>(
+        &mut self,
+        convert: impl Fn(Json) -> T,
+    ) -> Result<Option<T>, Trouble> {
         loop {
-            let blank = self
-                .buffer
-                .iter()
-                .take_while(|byte| byte.is_ascii_whitespace())
-                .count();
-            self.buffer.advance(blank);
-            if !self.buffer.is_empty() && (may_be_whole || self.ended) {
-                if has_too_many_items(&self.buffer) {
-                    return Err(Trouble::TooLarge);
-                }
-                let mut values =
-                    serde_json::Deserializer::from_slice(&self.buffer).into_iter::<Json>();
-                match values.next() {
-                    Some(Ok(value)) => {
-                        let taken = values.byte_offset();
-                        self.buffer.advance(taken);
-                        return Ok(Some(value));
-                    }
-                    Some(Err(error)) if error.is_eof() && !self.ended => {}
-                    Some(Err(error)) => {
-                        return Err(Trouble::Malformed(json::explain(&error, &self.buffer)));
-                    }
-                    None => unreachable!("the buffer holds more than blanks"),
-                }
+            let is_long = self.unparsed.is_long();
+            let mut take = || self.unparsed.take().map(|it| it.map(&convert));
+            let value = match self.turns.as_mut().filter(|_| is_long) {
+                Some(turns) => turns.in_turn(take).await?,
+                None => take()?,
+            };
+            if value.is_some() || self.unparsed.is_last {
+                return Ok(value);
             }
-            if self.ended {
-                assert!(self.buffer.is_empty(), "else it was parsed above");
-                return Ok(None);
-            }
-            let before = self.buffer.len();
             self.more().await?;
-            may_be_whole =
-                self.buffer[before..].contains(&b'}') || self.buffer.first() != Some(&b'{');
         }
     }
 
     async fn more(&mut self) -> Result<(), Trouble> {
+        let Unparsed { json, is_last, .. } = &mut self.unparsed;
         match self.body.next().await {
-            None => self.ended = true,
-            Some(Ok(bytes)) if self.buffer.len() + bytes.len() > BYTES_MAX => {
+            None => *is_last = true,
+            Some(Ok(bytes)) if json.len() + bytes.len() > BYTES_MAX => {
                 return Err(Trouble::TooLarge);
             }
-            Some(Ok(bytes)) => self.buffer.extend_from_slice(&bytes),
+            Some(Ok(bytes)) => json.extend_from_slice(&bytes),
             Some(Err(_)) => return Err(Trouble::Gone),
         }
         Ok(())
     }
 }
 
-/// Counts punctuation, of which keys and values have none: they are in base64.
-fn has_too_many_items(json: &[u8]) -> bool {
-    let marks = json.iter().filter(|it| matches!(it, b',' | b'{' | b'['));
-    json.len() > request_items_max() && marks.count() > request_items_max()
-}
-
 #[cfg(test)]
 mod tests {
+    use std::convert::identity;
+
     use bytes::Bytes;
+    use futures_util::FutureExt;
 
     use super::*;
 
@@ -119,18 +185,54 @@ mod tests {
             .iter()
             .map(|piece| Ok::<_, std::convert::Infallible>(Bytes::from_static(piece.as_bytes())))
             .collect();
-        Values::new(Body::from_stream(futures_util::stream::iter(pieces)))
+        Values::new(Body::from_stream(futures_util::stream::iter(pieces)), None)
     }
 
     #[tokio::test]
     async fn values_are_found_however_they_are_cut() {
         let mut values = values(&["{\"a\"", ":1}{\"b", "\":{}", "} \n", " {\"c\":2} "]);
         for expected in ["{\"a\":1}", "{\"b\":{}}", "{\"c\":2}"] {
-            let value = values.next().await.unwrap().unwrap();
+            let value = values.next(identity).await.unwrap().unwrap();
             assert_eq!(value.to_string(), expected);
         }
-        assert_eq!(values.next().await, Ok(None));
-        assert_eq!(values.next().await, Ok(None));
+        assert_eq!(values.next(identity).await, Ok(None));
+        assert_eq!(values.next(identity).await, Ok(None));
+    }
+
+    #[tokio::test]
+    async fn marks_in_strings_end_no_long_value() {
+        let value = serde_json::json!({"a": "}\\\"{]\\".repeat(PACED_BYTES), "b": [{}]});
+        for piece_bytes in [1, 7, PACED_BYTES, BYTES_MAX] {
+            let text = value.to_string().repeat(2).into_bytes();
+            let pieces = Vec::from_iter(text.chunks(piece_bytes).map(Bytes::copy_from_slice));
+            let pieces = futures_util::stream::iter(pieces).map(Ok::<_, std::io::Error>);
+            let open = pieces.chain(futures_util::stream::pending());
+            let mut values = Values::new(Body::from_stream(open), None);
+            for _ in 0..2 {
+                let next = values.next(identity).now_or_never();
+                assert_eq!(next, Some(Ok(Some(value.clone()))));
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn the_limit_of_items_holds_for_each_value_of_a_piece() {
+        let count = request_items_max() + 1;
+        let mut values = values(&["{}".repeat(count.min(BYTES_MAX / 2)).leak()]);
+        let mut found = 0;
+        while values.next(drop).await.unwrap().is_some() {
+            found += 1;
+        }
+        assert_eq!(found, count.min(BYTES_MAX / 2));
+    }
+
+    #[tokio::test]
+    async fn only_a_long_value_waits_for_a_turn() {
+        let long = format!("{{\"a\":\"{}\"}}", "x".repeat(PACED_BYTES));
+        let turns = Some(crate::http::pacer::tests::without_time());
+        let mut values = Values::new(Body::from(format!("{{}}\n{long}")), turns);
+        assert_eq!(values.next(drop).now_or_never(), Some(Ok(Some(()))));
+        assert_eq!(values.next(drop).now_or_never(), None);
     }
 
     #[tokio::test]

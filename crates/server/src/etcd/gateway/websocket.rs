@@ -15,7 +15,6 @@ use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::SplitStream;
 use futures_util::{SinkExt, Stream, StreamExt};
-use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use super::body::BYTES_MAX;
@@ -45,9 +44,9 @@ where
         return (StatusCode::FORBIDDEN, why).into_response();
     }
     let token = token(&parts.headers);
-    let principal = parts.extensions.remove::<Principal>();
-    let meter = parts.extensions.remove::<Arc<Meter>>();
+    let meter = parts.extensions.get::<Arc<Meter>>().cloned();
     let intake = parts.extensions.remove::<SharedIntake>();
+    let extensions = parts.extensions;
     let origin = ORIGIN.try_get().unwrap_or_default();
     let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(BYTES_MAX);
     let upgrade = upgrade.read_buffer_size(READ_BYTES);
@@ -58,9 +57,7 @@ where
         let mut request = Request::new(Body::from_stream(said));
         let token = token.map(|token| (header::AUTHORIZATION, token));
         request.headers_mut().extend(token);
-        if let Some(principal) = principal {
-            request.extensions_mut().insert(principal);
-        }
+        *request.extensions_mut() = extensions;
         let mut lines = ORIGIN.scope(origin, answer(request)).await.into_body();
         if let Some(meter) = meter {
             lines = meter.stream(lines);
