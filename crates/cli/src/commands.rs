@@ -1,8 +1,5 @@
 //! The commands: one noun per file. Each parses its arguments, calls the SDK and prints.
 
-// These macros panic once the reader has gone; `output` does not.
-#![warn(clippy::print_stdout, clippy::print_stderr)]
-
 pub(crate) mod accept_loss;
 pub(crate) mod access;
 pub(crate) mod advise;

@@ -1,6 +1,15 @@
 //! Exit codes, and the failure that carries one with a hint.
 
 use std::fmt;
+use std::time::Duration;
+
+/// Ends the process after `delay`, even if its last lines still wait for a stalled reader.
+pub(crate) fn force_after(delay: Duration, code: Code) {
+    std::thread::spawn(move || {
+        std::thread::sleep(delay);
+        std::process::exit(code as i32);
+    });
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Code {

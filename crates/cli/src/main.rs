@@ -2,6 +2,9 @@
 //!
 //! Only this crate turns errors into `error: ...`, `hint: ...` and an exit code.
 
+// These macros panic once the reader has gone; `output` does not.
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
 mod args;
 mod bench;
 mod clock;
@@ -46,19 +49,16 @@ fn main() -> ExitCode {
     match run(cli) {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            let code = hint::code_of(&error) as u8;
+            let code = hint::code_of(&error);
             if is_service {
                 // A stalled reader of the log must not keep a failed service from restarting.
-                std::thread::spawn(move || {
-                    std::thread::sleep(ERROR_OUTPUT_TIMEOUT);
-                    std::process::exit(code.into());
-                });
+                exit::force_after(ERROR_OUTPUT_TIMEOUT, code);
             }
             output::note(format!("error: {error:#}"));
             if let Some(hint) = hint::of(&error) {
                 output::note(format!("hint: {hint}"));
             }
-            ExitCode::from(code)
+            ExitCode::from(code as u8)
         }
     }
 }

@@ -152,6 +152,11 @@ pub(crate) fn lines(lines: impl IntoIterator<Item = impl AsRef<str>>) -> anyhow:
     ))
 }
 
+/// Prints a line about progress. The work goes on although that fails.
+pub(crate) fn progress(text: impl AsRef<str>) {
+    let _ = lines(text.as_ref().split('\n'));
+}
+
 /// Prints a line after an empty one.
 pub(crate) fn paragraph(text: impl AsRef<str>) -> anyhow::Result<()> {
     lines(["", text.as_ref()])

@@ -51,7 +51,7 @@ impl CompareArgs {
         let mut found = [const { Vec::new() }; 2];
         for run in 1..=self.runs {
             for (program, found) in programs.iter().zip(&mut found) {
-                eprintln!("run {run} of {}: {program}", self.runs);
+                output::note(format!("run {run} of {}: {program}", self.runs));
                 let outcomes = self.measure(program, &cases).await;
                 found.push(outcomes.with_context(|| format!("measure {program}"))?);
             }
@@ -70,7 +70,7 @@ impl CompareArgs {
             for Compared { quorate, with } in &compared {
                 quorate.print_notes();
                 if let Some(strain) = with.as_ref().and_then(|it| it.strain) {
-                    eprintln!("{} on etcd: {strain}", quorate.case);
+                    output::note(format!("{} on etcd: {strain}", quorate.case));
                 }
             }
         }

@@ -16,6 +16,7 @@ use super::light::{Connection, Method, Refused};
 use super::load::{Settings, connect, methods};
 use super::outcome::{Outcome, Samples};
 use super::usage::Usage;
+use crate::output;
 
 const KEYS: usize = 40_000;
 /// The most operations in one transaction.
@@ -379,7 +380,7 @@ pub(super) async fn measure(
         let strain = observing.await??;
         let samples = samples?;
         if samples.is_empty() {
-            eprintln!("{case}: nothing was answered: {}", samples.why());
+            output::note(format!("{case}: nothing was answered: {}", samples.why()));
         }
         let after = Usage::of(endpoints).await?;
         let mut outcome = Outcome::new(case, samples, settings.time, &before, &after);

@@ -105,7 +105,7 @@ impl GrowthArgs {
             self.grow(dimension, &mut points).await?;
         }
         chart::draw(&self.picture, &points)?;
-        eprintln!("wrote {}", self.picture.display());
+        output::note(format!("wrote {}", self.picture.display()));
         output::show(context.format(), &points, || table(&points))?;
         Ok(0)
     }
@@ -151,7 +151,7 @@ impl GrowthArgs {
         cluster: &mut Started,
         points: &mut Vec<Point>,
     ) -> anyhow::Result<()> {
-        eprintln!("{size} {}", chart::title(dimension).to_lowercase());
+        output::note(format!("{size} {}", chart::title(dimension).to_lowercase()));
         tokio::time::sleep(self.rest.unwrap_or_default()).await;
         let settings = Settings {
             time: self.time,

@@ -8,6 +8,7 @@ use super::case::Case;
 use super::flood::Strain;
 use super::light::Refused;
 use super::usage::Usage;
+use crate::output;
 
 /// Durations of operations, and failures.
 #[derive(Debug, Default)]
@@ -136,13 +137,15 @@ impl Interference {
 
     fn print(&self, case: Case) {
         for (name, write) in [("put", self.put), ("grant", self.grant)] {
-            eprintln!(
+            output::note(format!(
                 "{case}: p99 of {name}: {:.2} ms, {:.2} times the {:.2} ms at rest",
                 write.busy_p99_ms, write.ratio, write.rest_p99_ms
-            );
+            ));
         }
         let (done, left) = (self.moves_done, self.moves_left);
-        eprintln!("{case}: {done} moves finished meanwhile, and {left} were left");
+        output::note(format!(
+            "{case}: {done} moves finished meanwhile, and {left} were left"
+        ));
     }
 }
 
@@ -179,10 +182,13 @@ impl Outcome {
             interference.print(self.case);
         }
         if let Some(strain) = self.strain {
-            eprintln!("{}: {strain}", self.case);
+            output::note(format!("{}: {strain}", self.case));
         }
         if let Some(ms) = self.keep_alive_p99_ms {
-            eprintln!("{}: p99 of keep-alives meanwhile: {ms:.1} ms", self.case);
+            output::note(format!(
+                "{}: p99 of keep-alives meanwhile: {ms:.1} ms",
+                self.case
+            ));
         }
     }
 

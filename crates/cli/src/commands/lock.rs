@@ -16,7 +16,7 @@ use crate::args::duration;
 use crate::clock;
 use crate::commands::guard::MarginArgs;
 use crate::context::Context;
-use crate::exit::{Code, Failure};
+use crate::exit::{self, Code, Failure};
 use crate::output;
 use crate::signals::StopSignals;
 
@@ -127,11 +127,13 @@ impl LockArgs {
                 self.name, held.fencing_token, held.key
             ))?,
         }
-        tokio::select! {
-            lost = lost => Err(lost.into()),
-            lost = lapse(session, margins) => Err(lost.into()),
-            code = stop.next() => Ok(code),
-        }
+        let lost = tokio::select! {
+            lost = lost => lost,
+            lost = lapse(session, margins) => lost,
+            code = stop.next() => return Ok(code),
+        };
+        exit::force_after(margins.kill_before / 2, Code::Lost);
+        Err(lost.into())
     }
 
     async fn take(&self, kv: &Kv, session: &Session, timeout: Duration) -> anyhow::Result<Lock> {
@@ -268,11 +270,6 @@ async fn lapse(session: &Session, margins: Margins) -> Failure {
         // In short steps, since timers stop while the machine is suspended.
         tokio::time::sleep(time_left(session, margins).min(Duration::from_millis(100))).await;
     }
-    // A normal exit flushes the output, which can block. Exit by force before the lock ends.
-    std::thread::spawn(move || {
-        std::thread::sleep(margins.kill_before / 2);
-        std::process::exit(Code::Lost as i32);
-    });
     lost("its session was not confirmed in time")
 }
 

@@ -8,6 +8,7 @@ use quorate_agent::process;
 use quorate_types::ReplicaId;
 
 use crate::commands::ports::free_ports;
+use crate::output;
 
 pub(crate) const SERVERS: u64 = 3;
 
@@ -131,13 +132,16 @@ impl Cluster {
     }
 
     pub(super) fn announce_console(&self) {
-        eprintln!("console: {}/ui", self.endpoint(ReplicaId(1)));
+        output::note(format!("console: {}/ui", self.endpoint(ReplicaId(1))));
     }
 
     /// For `--keep`: waits for a signal.
     pub(super) async fn keep_running(&self, signals: &mut crate::signals::StopSignals) {
-        println!("the servers and nodes keep running until Ctrl-C:");
-        println!("export QUORATE_ENDPOINTS={}", self.endpoints().join(","));
+        output::progress("the servers and nodes keep running until Ctrl-C:");
+        output::progress(format!(
+            "export QUORATE_ENDPOINTS={}",
+            self.endpoints().join(",")
+        ));
         self.announce_console();
         signals.next().await;
     }

@@ -20,6 +20,7 @@ use super::record::Recorder;
 use super::resource::ResourceClient;
 use crate::clock;
 use crate::context::Context;
+use crate::output;
 
 /// Interval of checking the lease and writing.
 const TICK: Duration = Duration::from_millis(25);
@@ -270,7 +271,7 @@ impl Node {
                     .iter()
                     .map(|(leadership, _)| leadership.group().to_string())
                     .collect();
-                println!("checked {}", groups.join(" "));
+                output::progress(format!("checked {}", groups.join(" ")));
             }
             ("act", _) => {
                 // Check again: after the pause, the first check must be false.
@@ -292,7 +293,10 @@ impl Node {
                     .into_iter()
                     .filter(|admitted| *admitted)
                     .count();
-                println!("acted {checks_true} {admitted} {}", writes.len() - admitted);
+                output::progress(format!(
+                    "acted {checks_true} {admitted} {}",
+                    writes.len() - admitted
+                ));
             }
             _ => anyhow::bail!("unknown order `{order}`"),
         }

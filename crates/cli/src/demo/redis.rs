@@ -93,7 +93,7 @@ impl RedisArgs {
                 .with_hint("install Redis 7 or later, as by `sudo apt install redis-server`, or name it or Valkey by --redis-server")
         })?;
         let version = String::from_utf8_lossy(&version.stdout);
-        eprintln!("{}", version.split(" sha=").next().unwrap_or_default());
+        output::note(version.split(" sha=").next().unwrap_or_default());
         let module = self
             .module
             .clone()
@@ -182,7 +182,7 @@ impl RedisArgs {
         let managers = &managers[if self.without_sentinel { 2 } else { 0 }..];
         let mut runs = Vec::new();
         for (at, event) in events.iter().enumerate() {
-            eprintln!("{} ...", event.title());
+            output::note(format!("{} ...", event.title()));
             let play = |&manager| async move {
                 let directory = directory.join(format!("{at}-{manager:?}"));
                 let findings = event.play(programs, &directory, manager).await;

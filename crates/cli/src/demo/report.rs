@@ -51,9 +51,9 @@ impl Reporter {
     /// Prints a line for people.
     pub(super) fn say(&self, text: &str) {
         if self.json {
-            eprintln!("{text}");
+            output::note(text);
         } else {
-            println!("{text}");
+            output::progress(text);
         }
     }
 
@@ -112,7 +112,7 @@ impl Reporter {
 
     pub(super) fn print(&self, summary: &Summary) -> anyhow::Result<()> {
         for remark in &summary.remarks {
-            eprintln!("violation: {remark}");
+            output::note(format!("violation: {remark}"));
         }
         if self.json {
             return output::json_line(summary);

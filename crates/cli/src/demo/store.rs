@@ -24,6 +24,7 @@ use crate::args::duration;
 use crate::commands::op::plans;
 use crate::context::{Context, node_name};
 use crate::exit::{Code, Failure};
+use crate::output;
 use crate::signals::StopSignals;
 
 const SHARDS: u32 = 12;
@@ -113,7 +114,7 @@ impl StoreArgs {
         let is_spread =
             |list: &ShardList| list.hosts.iter().filter(|it| it.replicas > 0).count() == 4;
         stage.settle("all shards are led", is_spread).await?;
-        println!("3 servers and 4 nodes lead {SHARDS} shards");
+        output::progress(format!("3 servers and 4 nodes lead {SHARDS} shards"));
         let mut writers = Writers::start(&stage.client).await?;
         match self.soak {
             Some(lasts) => soak::play(&mut stage, &mut writers, lasts).await?,
@@ -135,10 +136,10 @@ impl StoreArgs {
         let nodes = Vec::from_iter(stage.nodes.keys().cloned());
         nodes.iter().try_for_each(|it| stage.kill(it))?;
         let tenures = check::check_leaders(directory)?;
-        println!(
+        output::progress(format!(
             "no acknowledged write of {writes} is lost, and no two nodes led a shard at once \
              ({tenures} tenures); {shards} shards have {logs} logs"
-        );
+        ));
         nodes
             .iter()
             .filter(|_| self.keep)

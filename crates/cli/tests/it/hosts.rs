@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
@@ -86,6 +87,24 @@ fn a_lease_and_a_lock_are_kept_while_the_output_is_stalled_or_has_no_reader() {
         let second = cluster.run(&["lock", kept, "--wait", "0s", "--", "true"]);
         assert_eq!(second.code, 4, "{second:?}");
     }
+}
+
+#[test]
+fn a_lock_that_lapses_exits_in_time_although_its_output_is_stalled() {
+    let (mut cluster, (_reader, writer)) = (Cluster::start(), full_pipe());
+    let mut lock = cluster.quorate(&["lock", "l", "--ttl", "2s"]);
+    let mut holder = Process::spawn(lock.stdout(writer.try_clone().unwrap()).stderr(writer));
+    eventually("the lock is taken", || {
+        let second = cluster.run(&["lock", "l", "--wait", "0s", "--", "true"]);
+        (second.code == 4).then_some(())
+    });
+    (0..3).for_each(|at| cluster.kill_server(at));
+    let cut = Instant::now();
+    assert_eq!(holder.wait(), 7);
+    assert!(
+        cut.elapsed() < Duration::from_secs(2),
+        "it outlived its TTL"
+    );
 }
 
 #[test]
@@ -178,7 +197,7 @@ fn websockets_of_watchers_cannot_keep_others_out() {
         Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
     let watcher = |_| {
         let mut socket = TcpStream::connect(cluster.endpoint(0).replace("http://", "")).unwrap();
-        let patience = std::time::Duration::from_secs(20);
+        let patience = Duration::from_secs(20);
         socket.set_read_timeout(Some(patience)).unwrap();
         socket.write_all(upgrade.as_bytes()).unwrap();
         let mut status = [0; 12];
@@ -282,7 +301,7 @@ async fn a_restore_waits_for_the_ttl_of_a_node_in_any_epoch() {
     let (old, new) = (Cluster::start(), Cluster::prepare());
     let node = quorate_client::NodeSpec::new(quorate_client::NodeName::new("n").unwrap());
     let options = quorate_client::SessionOptions {
-        ttl: std::time::Duration::from_secs(120),
+        ttl: Duration::from_secs(120),
         ..quorate_client::SessionOptions::for_node(node)
     };
     let _session = old.client().open_session(options).await.unwrap();
@@ -305,7 +324,7 @@ async fn a_restore_waits_for_leases_that_may_hold_locks_and_warns_of_longer_ones
     let mut sessions = Vec::new();
     for seconds in [120, 3_600] {
         let options = quorate_client::SessionOptions {
-            ttl: std::time::Duration::from_secs(seconds),
+            ttl: Duration::from_secs(seconds),
             ..Default::default()
         };
         sessions.push(client.open_session(options).await.unwrap());
@@ -356,7 +375,7 @@ async fn a_client_behind_a_balancer_leaves_a_server_without_a_leader() {
     let chosen = Arc::new(AtomicUsize::new(0));
     let (endpoint, _) = balance(targets, Arc::clone(&chosen));
     let options = quorate_client::ClientOptions {
-        timeout: std::time::Duration::from_secs(30),
+        timeout: Duration::from_secs(30),
         ..Default::default()
     };
     let client = quorate_client::Client::connect([endpoint], options)
@@ -399,7 +418,7 @@ async fn a_client_behind_a_balancer_leaves_a_server_that_never_answers() {
     let client = quorate_client::Client::lazy([endpoint], Default::default()).unwrap();
     let options = quorate_client::SessionOptions {
         // HTTP/2 itself gives a connection up after ten seconds.
-        open_timeout: std::time::Duration::from_secs(9),
+        open_timeout: Duration::from_secs(9),
         ..Default::default()
     };
     let opening = tokio::spawn(async move { client.open_session(options).await.map(drop) });
@@ -431,7 +450,7 @@ async fn a_holder_behind_a_balancer_keeps_its_command_when_its_server_freezes() 
     connections.iter().take(2).for_each(drop);
     chosen.store(1, Ordering::SeqCst);
     // Nothing is to happen, for longer than the lease.
-    tokio::time::sleep(std::time::Duration::from_secs(6)).await;
+    tokio::time::sleep(Duration::from_secs(6)).await;
     assert_eq!(noted(), "began\n");
 }
 
@@ -461,10 +480,7 @@ fn an_agent_that_cannot_hear_its_orders_counts_as_away() {
 async fn a_node_that_is_late_for_its_orders_keeps_its_session_and_refuses_them() {
     use quorate_client::{NodeHealth, NodeName, NodeSpec, SessionOptions, StepOutcome};
     let cluster = Cluster::start();
-    let (node, ttl) = (
-        NodeName::new("n1").unwrap(),
-        std::time::Duration::from_secs(3),
-    );
+    let (node, ttl) = (NodeName::new("n1").unwrap(), Duration::from_secs(3));
     let options = SessionOptions {
         ttl,
         node: Some(NodeSpec::new(node.clone())),
@@ -517,7 +533,7 @@ async fn a_session_is_resumed_past_any_number_of_silent_servers() {
     endpoints.extend(silent.iter().map(|it| it.local_addr().unwrap().to_string()));
     endpoints.push(cluster.endpoint(leader));
     let client = quorate_client::Client::lazy(endpoints, Default::default()).unwrap();
-    let ttl = std::time::Duration::from_secs(6);
+    let ttl = Duration::from_secs(6);
     let options = quorate_client::SessionOptions {
         ttl,
         open_timeout: 5 * ttl,

@@ -16,6 +16,7 @@ use super::lab::{Lab, NODES, Part};
 use super::network::Host;
 use super::witness::{call, items, open};
 use crate::commands::divergence::{self, steer};
+use crate::output;
 pub(super) use speed::measure;
 
 pub(super) const RULES: &str = "\
@@ -247,7 +248,7 @@ async fn interrupt(lab: &mut Lab, sales: &Sales) -> anyhow::Result<bool> {
 pub(super) async fn soak(lab: &mut Lab, count: u32) -> anyhow::Result<String> {
     let (mut orders, mut held, mut interrupted) = (0, 0, 0);
     for item in 0..count {
-        eprintln!("partition {} of {count}", item + 1);
+        output::note(format!("partition {} of {count}", item + 1));
         let sales = Sales::in_partition(lab, item, 3_000).await?;
         interrupted += u32::from(interrupt(lab, &sales).await?);
         held += sales.settle(lab).await?.1.len();

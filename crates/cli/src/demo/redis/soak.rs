@@ -11,6 +11,7 @@ use super::events::until_served;
 use super::lab::{Lab, Manager, NODES, Part, Programs};
 use super::network::Host;
 use super::witness::{Findings, Switches, Witness, call};
+use crate::output;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
@@ -105,11 +106,11 @@ pub(super) async fn faults(
                 random.usize(..NODES)
             };
             done += 1;
-            eprintln!(
+            output::note(format!(
                 "{:7.1} s  fault {done}: {:?} n{at}; n{primary} led",
                 since.elapsed().as_secs_f64(),
                 Fault::ALL[place]
-            );
+            ));
             Fault::ALL[place].inflict(&mut lab, at).await?;
             // Often in the middle of what the fault sets off, or at the end of the lease.
             let pauses_ms = [0..150, 0..1_000, 1_500..3_000];

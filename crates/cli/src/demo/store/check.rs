@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 
 use super::stage::STEP;
 use crate::commands::moves::human;
+use crate::output;
 
 const WRITERS: u64 = 4;
 /// The pause between two writes of a writer, which keeps the logs of a long run small.
@@ -57,10 +58,10 @@ impl Writers {
         let count = self.progress.count.swap(0, Ordering::Relaxed);
         let took = std::mem::replace(&mut self.reported_at, Instant::now()).elapsed();
         let longest = human(Duration::from_micros(longest));
-        println!(
+        output::progress(format!(
             "{what}: {}; {count} writes, the slowest in {longest}",
             human(took)
-        );
+        ));
     }
 
     /// Stops writing, reads each acknowledged write back, and returns their number.

@@ -9,6 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use super::stage::{LOOK, STEP, Stage};
 use crate::commands::divergence::{open, steer};
+use crate::output;
 
 /// Nodes are asynchronous if this file is beside their directories.
 pub(super) const RULES_FILE: &str = "rules.toml";
@@ -61,8 +62,8 @@ pub(super) async fn play(directory: &Path) -> anyhow::Result<Stage> {
         .await?;
     let mut store = Store::new(stage.client.router(&quorate_store::set()).await?, STEP);
     sell_apart(&mut stage, &mut store).await?;
-    println!(
-        "A shop with 50 pieces in stock has accepted 55 orders, on both sides of a partition."
+    output::progress(
+        "A shop with 50 pieces in stock has accepted 55 orders, on both sides of a partition.",
     );
     let reported = async {
         loop {
@@ -76,7 +77,10 @@ pub(super) async fn play(directory: &Path) -> anyhow::Result<Stage> {
         .await
         .context("no divergence is reported")?;
     let merged = steer(&stage.client, &found, DivergenceOrder::Merge, STEP).await?;
-    println!("The former leader's writes: {}.", merged.tail.counts);
+    output::progress(format!(
+        "The former leader's writes: {}.",
+        merged.tail.counts
+    ));
     for (key, expected) in [
         ("visits", "55"),
         ("stock", "0"),
@@ -85,14 +89,14 @@ pub(super) async fn play(directory: &Path) -> anyhow::Result<Stage> {
     ] {
         let value = store.get(key).await?.unwrap_or_default();
         ensure!(value == expected, "{key} is {value}, not {expected}");
-        println!("  {key} = {value}");
+        output::progress(format!("  {key} = {value}"));
     }
-    println!("Held:");
+    output::progress("Held:");
     for item in open(&merged, Listing::Outcomes)? {
         let (write, verdict) = item?;
         if verdict.outcome == Outcome::Held {
             let words = Vec::from_iter(write.changes[0].command.iter().map(|it| it.text()));
-            println!("  {}: {}", words.join(" "), verdict.reason);
+            output::progress(format!("  {}: {}", words.join(" "), verdict.reason));
         }
     }
     Ok(stage)
