@@ -47,6 +47,8 @@ pub(crate) struct Membership {
     waiting: Vec<(ConfigEpoch, Origin)>,
     /// At the leader: when to check policies next.
     policy_at: Time,
+    /// At the leader: the last probe that was not stored in time. Policies pass over who lacks it.
+    failed_probe: LogIndex,
     /// No voter is replaced for its silence before this time.
     replacing_at: Time,
 }
@@ -99,7 +101,10 @@ impl Replica {
             match self.lacks_disks(now, &probe.call.change, probe.index) {
                 None => self.begin_change(now, &probe.call, orders, out),
                 Some(_) if now < probe.deadline => self.membership.probes.push(probe),
-                Some(error) => self.answer_change(&probe.call, refused(&error), out),
+                Some(error) => {
+                    self.membership.failed_probe = probe.index;
+                    self.answer_change(&probe.call, refused(&error), out);
+                }
             }
         }
     }
@@ -311,7 +316,10 @@ impl Replica {
                     .is_some_and(|member| member.standing == standing)
             })
         };
-        let is_possible = |change: &MemberChange| self.consensus.plan_members(now, change).is_ok();
+        let stored = self.membership.failed_probe.min(self.commit());
+        let is_possible = |change: &MemberChange| {
+            (self.consensus.plan_members_holding(now, change, stored)).is_ok()
+        };
         let mut promotions = learners(Standing::Promoted).map(|id| MemberChange::Promote { id });
         if let Some(promotion) = promotions.find(is_possible) {
             return Some(promotion);

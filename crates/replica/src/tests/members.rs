@@ -6,17 +6,21 @@ use super::*;
 
 /// Three voters and a spare.
 fn cluster() -> Cluster {
+    with_spares(&[ReplicaId(4)])
+}
+
+fn with_spares(spares: &[ReplicaId]) -> Cluster {
     let spare = Member {
         standing: Standing::Spare,
         ..Member::default()
     };
     let ids: BTreeSet<ReplicaId> = (1..=3).map(ReplicaId).collect();
     let mut members: BTreeMap<_, _> = ids.iter().map(|id| (*id, Member::default())).collect();
-    members.insert(ReplicaId(4), spare);
+    members.extend(spares.iter().map(|id| (*id, spare.clone())));
     let mut cluster = Cluster::with(&Configuration {
         epoch: ConfigEpoch(1),
         incoming: VoterSet::majority(ids),
-        learners: BTreeSet::from([ReplicaId(4)]),
+        learners: spares.iter().copied().collect(),
         members,
         ..Configuration::default()
     });
@@ -154,6 +158,17 @@ fn a_silent_spare_takes_no_place_until_it_is_back() {
     cluster.cut.remove(&spare);
     cluster.run(ms(3_000));
     assert!(!votes(&cluster, silent) && votes(&cluster, spare));
+}
+
+#[test]
+fn a_spare_whose_disk_hangs_does_not_keep_another_waiting() {
+    let (hung, sound) = (ReplicaId(4), ReplicaId(5));
+    let mut cluster = with_spares(&[hung, sound]);
+    let [silent, _] = followers(&cluster);
+    cluster.stuck.insert(hung);
+    cluster.cut.insert(silent);
+    cluster.run(ms(12_000));
+    assert!(votes(&cluster, sound) && !votes(&cluster, hung) && !votes(&cluster, silent));
 }
 
 #[test]

@@ -19,8 +19,10 @@ use crate::admission::{Budget, Counted, answer_copies};
 use crate::http::meter::Meter;
 use crate::publish::Version;
 
-/// Reads of this many keys wait for admission, and answers are converted on a blocking thread.
+/// Answers with this many keys are converted on a blocking thread.
 pub(super) const MANY_KEYS: usize = 500;
+/// A range of at most this many keys is read without admission.
+const FEW_KEYS: usize = 16;
 /// A read of less effort may run on the network thread. That fits any flat transaction of short keys.
 pub(super) const SMALL_EFFORT: usize = 1_000;
 /// Bytes of keys and values in one part of a stream.
@@ -467,8 +469,13 @@ impl Etcd {
 
 /// Whether an operation reads so little that it needs no admission.
 fn is_small(store: &KvStore, op: &KvOp) -> bool {
+    let keys_max = match op {
+        // This is how a lock's waiter finds its predecessor.
+        KvOp::Range(read) if read.limit == 1 => MANY_KEYS,
+        _ => FEW_KEYS,
+    };
     store.effort(op, SMALL_EFFORT) < SMALL_EFFORT
-        && (store.read_bytes(op, MANY_KEYS)).is_some_and(|bytes| bytes < LARGE_BYTES)
+        && (store.read_bytes(op, keys_max)).is_some_and(|bytes| bytes < LARGE_BYTES)
 }
 
 #[cfg(test)]
@@ -477,21 +484,21 @@ mod tests {
     use crate::etcd::space::Space;
 
     #[test]
-    fn a_range_waits_for_admission_only_with_many_keys_or_bytes() {
-        let is_small = |keys, value_bytes| {
-            let mut space = Space::default();
-            for key in 0..keys {
-                space.put(&format!("lock/{key}"), &"v".repeat(value_bytes));
-            }
+    fn a_waiter_reads_a_long_queue_without_admission() {
+        let mut space = Space::default();
+        for waiter in 0..200 {
+            space.put(&format!("lock/{waiter}"), "");
+        }
+        let is_small = |limit| {
             let request = pb::RangeRequest {
                 key: "lock/".into(),
                 range_end: "lock0".into(),
+                limit,
                 ..Default::default()
             };
             let op = KvOp::Range(convert::range(&request).unwrap());
             is_small(space.publisher.version().state.kv(), &op)
         };
-        assert!(is_small(20, 256) && is_small(400, 0));
-        assert!(!is_small(MANY_KEYS + 1, 0) && !is_small(20, 4_096));
+        assert_eq!([is_small(1), is_small(0)], [true, false]);
     }
 }
