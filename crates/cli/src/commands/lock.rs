@@ -72,11 +72,11 @@ impl LockArgs {
         let outcome = self
             .with_session(context, &kv, &session, events, margins)
             .await;
-        // A failure is reported before the session can end: without COMMAND, only the exit tells
-        // of a loss.
+        // A failure is reported before the session can end. Without COMMAND, only the exit tells
+        // that the lock is gone.
         let patience = match outcome {
-            Ok(_) => Duration::MAX,
-            Err(_) => time_left(&session, margins),
+            Ok(_) if !self.command.is_empty() => Duration::MAX,
+            _ => time_left(&session, margins),
         };
         // Releases the lock, or the place in the queue, at once.
         if let Ok(Err(error)) = tokio::time::timeout(patience, session.close()).await {
