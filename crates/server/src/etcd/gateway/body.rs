@@ -59,6 +59,8 @@ impl Extent {
         {
             self.bytes += 1;
             match byte {
+                // A quote is missing, and the parser says so.
+                b'\n' if self.is_in_string => (self.depth, self.is_in_string) = (0, false),
                 _ if self.is_escaped => self.is_escaped = false,
                 b'"' => self.is_in_string = !self.is_in_string,
                 _ if self.is_in_string => self.is_escaped = *byte == b'\\',
@@ -213,6 +215,15 @@ mod tests {
                 assert_eq!(next, Some(Ok(Some(value.clone()))));
             }
         }
+    }
+
+    #[tokio::test]
+    async fn a_missing_quote_is_reported_at_the_end_of_its_line() {
+        let line = format!("{{\"a\":\"{}}}\n", "x".repeat(PACED_BYTES));
+        let pieces = futures_util::stream::iter([Ok::<_, std::io::Error>(line)]);
+        let open = Body::from_stream(pieces.chain(futures_util::stream::pending()));
+        let next = Values::new(open, None).next(drop).now_or_never();
+        assert!(matches!(next, Some(Err(Trouble::Malformed(_)))));
     }
 
     #[tokio::test]
