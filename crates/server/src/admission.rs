@@ -228,6 +228,8 @@ pub(crate) struct Admission {
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
+    /// That of calls which wait for a turn at the client port, before they have a class.
+    port_strain: Mutex<Strain>,
     heaviest: Mutex<Heaviest>,
     witness_log: WitnessLog,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
@@ -256,6 +258,7 @@ impl Admission {
             intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
+            port_strain: Mutex::default(),
             heaviest: Mutex::default(),
             witness_log: WitnessLog::default(),
             buckets: Mutex::default(),
@@ -272,6 +275,11 @@ impl Admission {
 
     fn round_trip(&self) -> Duration {
         Duration::from_micros(self.shares[0].round_trip_us.load(Ordering::Relaxed))
+    }
+
+    /// A new call has waited this long for its turn at the client port.
+    pub(crate) fn note_port_wait(&self, waited: Duration) {
+        lock(&self.port_strain).note(clock::now(), Some(waited));
     }
 
     /// Counts a client's request against its user's rate limit. The server's own have none.
@@ -541,9 +549,12 @@ impl Admission {
         let (now, shares) = (clock::now(), Class::ALL.iter().zip(&self.shares));
         let strained = shares
             .filter(|(class, it)| **class != Class::Logins && lock(&it.strain).is_overloaded(now));
-        let classes: Vec<_> = strained
+        let mut classes: Vec<_> = strained
             .map(|(it, _)| it.name().replace('_', " "))
             .collect();
+        if classes.is_empty() && lock(&self.port_strain).is_overloaded(now) {
+            classes.push("calls at the client port".into());
+        }
         if classes.is_empty() {
             return None;
         }
@@ -616,6 +627,17 @@ mod tests {
         lock(strain).note(clock::now() + Duration::from_secs(1), None);
         let why = admission.overload().unwrap();
         assert_eq!(why, "range reads wait or are refused; 1 of \"batch\"");
+    }
+
+    #[test]
+    fn long_waits_at_the_port_are_an_overload_although_no_class_has_any() {
+        let (admission, _) = start();
+        let second = Duration::from_secs(1);
+        admission.note_port_wait(second);
+        assert_eq!(admission.overload(), None);
+        lock(&admission.port_strain).note(clock::now() + second, Some(second));
+        let why = admission.overload().unwrap();
+        assert_eq!(why, "calls at the client port wait or are refused");
     }
 
     #[tokio::test]

@@ -13,38 +13,47 @@ use super::lock;
 const WAIT_LONG: Duration = Duration::from_millis(60);
 /// A little longer than the time between two reports.
 const VALID_FOR: Duration = Duration::from_millis(60);
+/// Longer than the time between heartbeats, since a server whose writes wait hears little else.
+const OUTRUN_FOR: Duration = Duration::from_millis(600);
 const OWN_BIT: u8 = 1 << 4;
 const RELAYED_BIT: u8 = 1 << 5;
+const OUTRUN_BIT: u8 = 1 << 6;
 
-/// Until when this server lags, a peer does, and a peer's peer does.
+/// Until when this server lags, a peer does, and a peer's peer does; and until when a flood outruns
+/// a follower of this server, and of a peer.
 #[derive(Debug, Default)]
-pub(super) struct Lag(Mutex<[Option<Instant>; 3]>);
+pub(super) struct Lag(Mutex<[Option<Instant>; 5]>);
 
 impl Lag {
     pub(super) fn note_wait(&self, since: Instant, now: Instant) {
         let waited = now.saturating_duration_since(since);
         if waited >= WAIT_LONG {
-            self.note(now);
+            lock(&self.0)[0] = Some(now + VALID_FOR);
         }
     }
 
-    pub(super) fn note(&self, now: Instant) {
-        lock(&self.0)[0] = Some(now + VALID_FOR);
+    /// At the leader: a flood [outruns](super::trailing) a follower.
+    pub(super) fn note_outrun(&self, now: Instant) {
+        lock(&self.0)[3] = Some(now + OUTRUN_FOR / 2);
     }
 
-    fn flags(&self, now: Instant) -> [bool; 3] {
+    fn flags(&self, now: Instant) -> [bool; 5] {
         lock(&self.0).map(|until| Some(now) < until)
     }
 
     pub(super) fn encode(&self, now: Instant) -> u8 {
-        let [own, peer, _] = self.flags(now).map(u8::from);
-        own * OWN_BIT + peer * RELAYED_BIT
+        let [own, peer, _, outrun, _] = self.flags(now).map(u8::from);
+        own * OWN_BIT + peer * RELAYED_BIT + outrun * OUTRUN_BIT
     }
 
     pub(super) fn note_report(&self, byte: u8, now: Instant) {
-        for (at, bit) in [(1, OWN_BIT), (2, RELAYED_BIT)] {
+        for (at, bit, time) in [
+            (1, OWN_BIT, VALID_FOR),
+            (2, RELAYED_BIT, VALID_FOR),
+            (4, OUTRUN_BIT, OUTRUN_FOR),
+        ] {
             if byte & bit != 0 {
-                lock(&self.0)[at] = Some(now + VALID_FOR);
+                lock(&self.0)[at] = Some(now + time);
             }
         }
     }
@@ -57,6 +66,16 @@ impl Lag {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_follower_knows_of_an_outrun_until_the_next_heartbeat_and_does_not_pass_it_on() {
+        let ([leader, follower], now) = ([(); 2].map(|()| Lag::default()), Instant::now());
+        leader.note_outrun(now);
+        follower.note_report(leader.encode(now), now);
+        assert!(follower.is_anywhere(now + Duration::from_millis(500)));
+        assert!(!follower.is_anywhere(now + OUTRUN_FOR) && !leader.is_anywhere(now + OUTRUN_FOR));
+        assert_eq!(follower.encode(now), 0);
+    }
 
     #[test]
     fn long_wait_reaches_the_other_follower_and_does_not_circle() {

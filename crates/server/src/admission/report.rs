@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::Budget;
 use super::cgroup::Cgroups;
 use super::pressure::Pressure;
-use super::trailing::Trailing;
+use super::trailing::{self, Trailing};
 use crate::api::ApiState;
 use crate::throttle::Throttle;
 
@@ -136,17 +136,16 @@ async fn follow_lag(api: &ApiState) {
                 && crate::clock::now().since(peer.heard_at) < PEER_SILENCE_MAX
         });
         let round_trip = api.calls.admission.round_trip();
-        let trails = trailing.check(Instant::now(), round_trip, || {
-            let configuration = Arc::clone(&api.membership.borrow().configuration);
-            let voters = (status.progress.iter()).filter(|it| configuration.is_voter(it.id));
-            (
-                status.commit,
-                voters.map(|it| (it.id, it.matched)).collect(),
-            )
-        });
-        is_outrun = sends_snapshot || trails;
+        let configuration = Arc::clone(&api.membership.borrow().configuration);
+        let voters = (status.progress.iter())
+            .filter(|it| configuration.is_voter(it.id) && !configuration.is_drained(it.id));
+        let stored = voters.clone().map(|it| (it.id, it.matched));
+        let trails = trailing.check(Instant::now(), round_trip, status.commit, stored);
+        let mut silences = voters.map(|it| crate::clock::now().since(it.heard_at));
+        let is_away = silences.any(|it| trailing::is_briefly_away(it, round_trip));
+        is_outrun = sends_snapshot || trails || is_away;
         if is_outrun && api.publisher.version().state.overload().mode() == ClusterMode::Degraded {
-            api.calls.admission.memory.lag.note(Instant::now());
+            api.calls.admission.memory.lag.note_outrun(Instant::now());
         }
         let (since, mut applied) = (
             Instant::now(),

@@ -21,7 +21,8 @@ use crate::publish::Version;
 
 /// Answers with this many keys are converted on a blocking thread.
 pub(super) const MANY_KEYS: usize = 500;
-/// A range of at most this many keys is read without admission.
+/// A range of at most this many keys is read without admission. A flood of longer ones would fill
+/// the network thread, and delay writers.
 const FEW_KEYS: usize = 16;
 /// A read of less effort may run on the network thread. That fits any flat transaction of short keys.
 pub(super) const SMALL_EFFORT: usize = 1_000;

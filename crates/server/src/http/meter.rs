@@ -5,7 +5,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, Response};
@@ -106,8 +106,16 @@ impl Meter {
             Body::new(body)
         } else {
             let mut upload = self.upload(body, &intake, kind, is_stream, is_grpc);
-            if let Err(refusal) = paced.await_turn(|cx| upload.count_early(cx)).await {
+            let mut waits_since = None;
+            let turn = paced.await_turn(|cx| {
+                waits_since.get_or_insert_with(Instant::now);
+                upload.count_early(cx)
+            });
+            if let Err(refusal) = turn.await {
                 return refuse(refusal);
+            }
+            if let Some(since) = waits_since {
+                self.admission.note_port_wait(since.elapsed());
             }
             Body::new(upload)
         };
