@@ -45,6 +45,7 @@ pub(crate) struct Meter {
     lane: Arc<Lane>,
     /// For the tasks that streams spawn. They never end, so they would starve new calls in `lane`.
     background_lane: Arc<Lane>,
+    /// Only for the beginning of vital calls. Long messages here would delay probes and renewals.
     vital_lane: Arc<Lane>,
     backlog: Arc<Backlog>,
     footprint: Arc<Footprint>,
@@ -99,10 +100,7 @@ impl Meter {
         let ((mut head, body), mut paced) = (request.into_parts(), Paced::new(Arc::clone(lane)));
         // A JSON stream has no length prefixes. The gateway finds its messages, and paces them.
         let body = if is_stream && !is_grpc {
-            head.extensions.insert(Arc::clone(match kind.is_vital() {
-                true => &self.vital_lane,
-                false => &self.background_lane,
-            }));
+            head.extensions.insert(Arc::clone(&self.background_lane));
             Body::new(body)
         } else {
             let mut upload = self.upload(body, &intake, kind, is_stream, is_grpc);
@@ -187,7 +185,7 @@ impl Meter {
             // Its messages count apart from the call, one after the other.
             true => SharedIntake::new(self.request_intake(kind)),
         };
-        let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.vital_lane)));
+        let turns = (kind.is_vital()).then(|| Paced::new(Arc::clone(&self.background_lane)));
         Upload::new(body, intake, is_grpc, is_stream, turns)
     }
 

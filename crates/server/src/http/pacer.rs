@@ -18,8 +18,6 @@ use tokio::sync::Notify;
 
 /// The time slice of each thread.
 const SLICE_US: u64 = 3_000;
-/// Decoding a shorter message of a stream takes no turn, so that keep-alives never wait for one.
-pub(crate) const PACED_BYTES: usize = 1 << 10;
 /// Tasks woken for each thread in a turn. tokio ends a turn after 61, so more would pile up.
 const BATCH: usize = 48;
 /// Charged in advance, so that the waiting tasks of several lanes alternate.
@@ -96,8 +94,8 @@ impl Queue {
     }
 }
 
-/// New vital calls and their long messages have time slices of their own. So a flood of them does
-/// not delay the keep-alives of open streams, and no other flood delays them.
+/// New vital calls have time slices of their own. So a flood of them does not delay the keep-alives
+/// of open streams, and no other flood delays them.
 #[derive(Clone)]
 pub(super) struct Pacers {
     pub(super) normal: Arc<Pacer>,

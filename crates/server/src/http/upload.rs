@@ -12,7 +12,7 @@ use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tokio::time::Sleep;
 
 use super::meter::Polled;
-use super::pacer::{PACED_BYTES, Paced};
+use super::pacer::Paced;
 use super::request_size::RequestSize;
 use crate::admission::{DECODED_COPIES, Intake, SMALL_BYTES};
 use crate::etcd;
@@ -21,7 +21,8 @@ use crate::etcd;
 pub(super) const CALL_BYTES: usize = 8 << 10;
 /// A client that stops in the middle of a large request must not keep its memory.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
-/// About how fast a vital message is decoded.
+/// A vital message of this size is decoded in turns with other work, at about this speed.
+const PACED_BYTES: usize = 16 << 10;
 const DECODING_NS_PER_BYTE: u64 = 20;
 
 /// A request's memory, or why it was refused.

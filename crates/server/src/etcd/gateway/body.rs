@@ -7,11 +7,13 @@ use quorate_wire::request_items_max;
 use serde_json::Value as Json;
 
 use super::json::{self, Malformed};
-use crate::http::pacer::{PACED_BYTES, Paced};
+use crate::http::pacer::Paced;
 
 /// Largest body, or value of a stream: the largest request in base64, and its field names. The
 /// service checks the exact limit.
 pub(super) const BYTES_MAX: usize = 4 * 1024 * 1024;
+/// A shorter value of a stream takes no turn, so that keep-alives never wait for one.
+const PACED_BYTES: usize = 1 << 10;
 
 /// Why there is no next value.
 #[derive(Debug, PartialEq, Eq)]
