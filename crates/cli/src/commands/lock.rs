@@ -130,7 +130,10 @@ impl LockArgs {
         let lost = tokio::select! {
             lost = lost => lost,
             lost = lapse(session, margins) => lost,
-            code = stop.next() => return Ok(code),
+            code = stop.next() => {
+                exit::force_after(time_left(session, margins) + margins.kill_before / 2, Code::Lost);
+                return Ok(code);
+            }
         };
         exit::force_after(margins.kill_before / 2, Code::Lost);
         Err(lost.into())
