@@ -108,6 +108,33 @@ fn a_lock_that_lapses_exits_in_time_although_its_output_is_stalled() {
 }
 
 #[test]
+fn a_json_watch_frees_its_connection_when_its_client_leaves_in_the_middle_of_the_body() {
+    let cluster = Cluster::start();
+    let endpoint = cluster.endpoint(0);
+    let connections = || {
+        let metrics = crate::harness::get(&endpoint, "/metrics");
+        let mut lines = metrics.lines();
+        let value = lines.find_map(|it| it.strip_prefix("quorate_client_connections "));
+        value.unwrap().parse::<u32>().unwrap()
+    };
+    for next in ["", "{\"crea", "no JSON"] {
+        let watch = |_| {
+            let mut stream = TcpStream::connect(endpoint.trim_start_matches("http://")).unwrap();
+            let head = "POST /v3/watch HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
+            let chunk = format!(r#"{{"create_request":{{"key":"aw=="}}}}{next}"#);
+            write!(stream, "{head}{:x}\r\n{chunk}\r\n", chunk.len()).unwrap();
+            let mut lines = std::io::BufRead::lines(std::io::BufReader::new(&stream));
+            assert!(lines.any(|it| it.unwrap().contains("created")));
+            stream
+        };
+        let watches = Vec::from_iter((0..20).map(watch));
+        assert!(connections() >= 20);
+        drop(watches);
+        eventually("they are closed", || (connections() < 10).then_some(()));
+    }
+}
+
+#[test]
 fn a_watch_ends_when_its_reader_has_gone() {
     let cluster = Cluster::start();
     cluster.run(&["group", "create", "g"]).ok();

@@ -20,6 +20,7 @@ use prost_reflect::{DescriptorPool, MessageDescriptor};
 use quorate_types::Principal;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, MetadataMap};
 use tonic::{Code, Status, Streaming};
@@ -188,7 +189,7 @@ async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response
     let mut client = Client::new(grpc).max_decoding_message_size(usize::MAX);
     let Ok(()) = client.ready().await;
     let answered = if method.takes_stream {
-        exchange(client, &method, wrap, values).await
+        exchange(client, &method, wrap, values, parts.method == "POST").await
     } else {
         ask(client, &method, wrap, values).await
     };
@@ -273,22 +274,29 @@ async fn exchange(
     method: &Arc<Method>,
     wrap: Wrap,
     mut values: Values,
+    is_post: bool,
 ) -> Result<Response, Response> {
     let (sender, receiver) = mpsc::channel(QUEUE_MESSAGES);
     // etcd's gateway returns `UNKNOWN` here, but `INVALID_ARGUMENT` for calls without a stream.
     let unknown = |trouble: Trouble| error(&Status::unknown(trouble.into_message()));
     let first = next_message(method, &mut values).await.map_err(unknown)?;
-    let ended = first.is_none();
     if let Some(message) = first {
         let queued = sender.try_send(message);
         assert!(queued.is_ok(), "the queue is new");
     }
     let kept = method.outlives_input.then(|| sender.clone());
+    let gone = CancellationToken::new();
     let feeding = {
-        let method = Arc::clone(method);
+        let (method, gone) = (Arc::clone(method), gone.clone());
         tokio::spawn(crate::admission::footprint::inherit(async move {
-            if !ended {
-                feed(&method, &mut values, &sender).await;
+            // Until an HTTP/1 body is complete, only its reader learns that the caller has left.
+            let is_gone = match feed(&method, &mut values, sender).await {
+                Ok(()) => false,
+                Err(Trouble::Gone) => true,
+                Err(_) => is_post && values.skip_rest().await.is_err(),
+            };
+            if is_gone {
+                gone.cancel();
             }
         }))
     };
@@ -297,17 +305,23 @@ async fn exchange(
     let request = wrap.request(ReceiverStream::new(receiver));
     let answered = client.streaming(request, method.path.clone(), Raw).await;
     let stream = answered.map_err(|status| stream_error(&status))?;
-    Ok(streamed(results(stream, Arc::clone(method), guard)))
+    let lines = results(stream, Arc::clone(method), guard);
+    Ok(streamed(lines.take_until(gone.cancelled_owned())))
 }
 
-/// Passes the caller's further messages on. A malformed one ends the input without an error, as in
-/// etcd.
-async fn feed(method: &Method, values: &mut Values, to: &mpsc::Sender<Bytes>) {
-    while let Ok(Some(message)) = next_message(method, values).await {
+/// Passes the caller's further messages on. A malformed one ends the input, and the caller gets no
+/// error, as in etcd.
+async fn feed(
+    method: &Method,
+    values: &mut Values,
+    to: mpsc::Sender<Bytes>,
+) -> Result<(), Trouble> {
+    while let Some(message) = next_message(method, values).await? {
         if to.send(message).await.is_err() {
-            return;
+            break;
         }
     }
+    Ok(())
 }
 
 async fn next_message(method: &Method, values: &mut Values) -> Result<Option<Bytes>, Trouble> {

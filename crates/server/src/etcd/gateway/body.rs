@@ -161,6 +161,15 @@ impl Values {
         }
     }
 
+    /// Reads the body to its end, and parses nothing.
+    pub(super) async fn skip_rest(mut self) -> Result<(), Trouble> {
+        let is_last = std::mem::take(&mut self.unparsed).is_last;
+        while !is_last && let Some(piece) = self.body.next().await {
+            piece.map_err(|_| Trouble::Gone)?;
+        }
+        Ok(())
+    }
+
     async fn more(&mut self) -> Result<(), Trouble> {
         let Unparsed { json, is_last, .. } = &mut self.unparsed;
         match self.body.next().await {
