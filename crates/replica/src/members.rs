@@ -47,9 +47,9 @@ pub(crate) struct Membership {
     waiting: Vec<(ConfigEpoch, Origin)>,
     /// At the leader: when to check policies next.
     policy_at: Time,
-    /// At the leader: the last probe that was not stored in time. Policies pass over who lacks it.
+    /// At the leader: the last probe that timed out. Policies skip members that have not stored it.
     failed_probe: LogIndex,
-    /// No voter is replaced for its silence before this time.
+    /// After a pause of this server: the earliest time at which a spare may replace a silent voter.
     replacing_at: Time,
 }
 

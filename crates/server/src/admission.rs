@@ -228,7 +228,7 @@ pub(crate) struct Admission {
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
-    /// That of calls which wait for a turn at the client port, before they have a class.
+    /// Long waits for the client port's pacer, which come before a call has a class.
     port_strain: Mutex<Strain>,
     heaviest: Mutex<Heaviest>,
     witness_log: WitnessLog,

@@ -266,8 +266,7 @@ fn time_left(session: &Session, margins: Margins) -> Duration {
     session.valid_until().map_or(Duration::ZERO, left)
 }
 
-/// Waits until the session's lease is about to run out by the local clock, and then makes this
-/// process exit before it does.
+/// Waits until the session's lease is about to run out by the local clock.
 async fn lapse(session: &Session, margins: Margins) -> Failure {
     while !time_left(session, margins).is_zero() {
         // In short steps, since timers stop while the machine is suspended.

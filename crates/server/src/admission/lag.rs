@@ -13,7 +13,8 @@ use super::lock;
 const WAIT_LONG: Duration = Duration::from_millis(60);
 /// A little longer than the time between two reports.
 const VALID_FOR: Duration = Duration::from_millis(60);
-/// Longer than the time between heartbeats, since a server whose writes wait hears little else.
+/// How long a follower obeys the leader's request to pause bulk writes. It exceeds the heartbeat
+/// interval, because during the pause only heartbeats may renew the request.
 const OUTRUN_FOR: Duration = Duration::from_millis(600);
 const OWN_BIT: u8 = 1 << 4;
 const RELAYED_BIT: u8 = 1 << 5;

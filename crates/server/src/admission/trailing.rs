@@ -15,10 +15,10 @@ const DELAY_MAX: Duration = Duration::from_millis(250);
 const LATE_STEPS: u32 = 3;
 /// A backlog no longer counts once its voter has stood still this long, as with a hung disk.
 const STANDSTILL: Duration = Duration::from_secs(2);
-/// How long a flood waits for a silent voter, which may only be paused or restarting.
+/// Bulk writes are throttled for this long after a voter falls silent, in case it comes back.
 const ABSENCE_MAX: Duration = Duration::from_secs(10);
 
-/// Whether a voter has just fallen silent. It must not come back to seconds of a flood's writes.
+/// Whether a voter has just fallen silent. Throttling then keeps its backlog small.
 pub(super) fn is_briefly_away(silence: Duration, round_trip: Duration) -> bool {
     (2 * (DELAY_MAX + round_trip)..ABSENCE_MAX).contains(&silence)
 }
@@ -65,7 +65,7 @@ impl Trailing {
 mod tests {
     use super::*;
 
-    /// When a voter trails, in 10 s in which one entry is committed each millisecond.
+    /// Commits one entry a millisecond for 10 s, and returns the times at which the voter trails.
     fn trails_at(stored_at: impl Fn(u64) -> u64) -> Vec<u64> {
         let (mut trailing, start) = (Trailing::default(), Instant::now());
         let trails = |ms: &u64| {

@@ -119,7 +119,7 @@ impl Meter {
         };
         let request = Request::from_parts(head, body);
         if kind.is_vital() {
-            // Only its beginning takes a turn: keep-alives on an open stream never wait.
+            // Only the start of the call is paced, so keep-alives on an open stream never wait.
             paced.in_turn(|| ()).await;
             paced.charge(VITAL_CALL_TIME);
             let response = handler(request).await;

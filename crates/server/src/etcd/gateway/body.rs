@@ -12,7 +12,7 @@ use crate::http::pacer::Paced;
 /// Largest body, or value of a stream: the largest request in base64, and its field names. The
 /// service checks the exact limit.
 pub(super) const BYTES_MAX: usize = 4 * 1024 * 1024;
-/// A shorter value of a stream takes no turn, so that keep-alives never wait for one.
+/// Shorter values of a stream bypass the pacer, so that keep-alives never wait for it.
 const PACED_BYTES: usize = 1 << 10;
 
 /// Why there is no next value.
@@ -49,19 +49,20 @@ struct Extent {
 }
 
 impl Extent {
-    /// Only an object, a list or a string has a closing mark. The parser judges all else at once.
+    /// Whether all brackets and quotes are closed. Numbers and literals have none, so for them this
+    /// is true from the first byte.
     fn may_be_whole(&self) -> bool {
         self.bytes > 0 && self.depth == 0 && !self.is_in_string
     }
 
-    /// Goes on in `json`, which begins with the value.
+    /// Continues where the last scan stopped. `json` begins with the value's first byte.
     fn scan(&mut self, json: &[u8]) {
         while !self.may_be_whole()
             && let Some(byte) = json.get(self.bytes)
         {
             self.bytes += 1;
             match byte {
-                // A quote is missing, and the parser says so.
+                // A closing quote is missing: end the value here, so that the parser reports it.
                 b'\n' if self.is_in_string => (self.depth, self.is_in_string) = (0, false),
                 _ if self.is_escaped => self.is_escaped = false,
                 b'"' => self.is_in_string = !self.is_in_string,
@@ -99,7 +100,7 @@ impl Unparsed {
         if self.extent.items > request_items_max() {
             return Err(Trouble::TooLarge);
         }
-        // A short one is parsed early, so that a missing mark is reported at once.
+        // Short input is parsed even if it looks incomplete, to report a syntax error at once.
         if !self.extent.may_be_whole() && !self.is_last && self.json.len() >= PACED_BYTES {
             return Ok(None);
         }
@@ -142,7 +143,8 @@ impl Values {
         self.next(std::convert::identity).await
     }
 
-    /// Converts the next value, as soon as it is complete. A long one waits for a turn.
+    /// Converts the next value, as soon as it is complete. Long values are parsed only when the
+    /// pacer gives this stream time.
     pub(super) async fn next<T>(
         &mut self,
         convert: impl Fn(Json) -> T,
