@@ -16,6 +16,9 @@ pub enum TimeError {
     /// It counts months or years.
     #[error("`{0}` is ambiguous, because months and years differ in length: write days")]
     Calendar(String),
+    /// It has the unit `M`.
+    #[error("`{0}` is ambiguous, because M may mean minutes or months: write m, or days")]
+    CapitalM(String),
     /// It has a comma within a number.
     #[error(
         "`{0}` is ambiguous, because a comma may mark decimals or thousands: write 1.5 or 1500"
@@ -55,7 +58,10 @@ pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
     }
     // `10:30` could be hours or minutes, so the parser's clock notation is left out.
     let span = trimmed.parse::<Span>().ok().filter(|_| !text.contains(':'));
-    let span = span.ok_or_else(|| TimeError::Duration(text.to_owned()))?;
+    let span = span.ok_or_else(|| match trimmed.replace('M', "mins").parse::<Span>() {
+        Ok(_) if text.contains('M') => TimeError::CapitalM(text.to_owned()),
+        _ => TimeError::Duration(text.to_owned()),
+    })?;
     let signed = span.to_duration(SpanRelativeTo::days_are_24_hours());
     let signed = signed.map_err(|_| TimeError::Calendar(text.to_owned()))?;
     Duration::try_from(signed).map_err(|_| TimeError::Negative(text.to_owned()))
@@ -118,7 +124,9 @@ mod tests {
     fn refusals_name_their_cause() {
         for (text, why) in [
             ("", "not a time"),
-            ("1M", "not a time"),
+            ("1M", "minutes or months"),
+("1h30M", "minutes or months"),
+("1MB", "not a time"),
             ("01:30:00", "not a time"),
             ("18446744073709551615", "not a time"),
             ("2 months", "differ in length"),
