@@ -51,8 +51,10 @@ pub enum Class {
     Writes,
     /// Large changes, and those that visit much.
     BulkWrites,
-    /// Reads of many keys or groups.
+    /// Reads of many keys.
     RangeReads,
+    /// Short ranges of keys, and the lists of the native API.
+    Lists,
     /// Watches that read old changes.
     CatchUps,
     /// Hashing and comparing passwords.
@@ -63,10 +65,11 @@ pub enum Class {
 
 impl Class {
     /// All classes, in the order of their numbers.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Writes,
         Self::BulkWrites,
         Self::RangeReads,
+        Self::Lists,
         Self::CatchUps,
         Self::Logins,
         Self::VitalWrites,
@@ -79,6 +82,7 @@ impl Class {
             Self::Writes => "writes",
             Self::BulkWrites => "bulk_writes",
             Self::RangeReads => "range_reads",
+            Self::Lists => "lists",
             Self::CatchUps => "catch_ups",
             Self::Logins => "logins",
             Self::VitalWrites => "vital_writes",
@@ -94,7 +98,7 @@ impl Class {
                 WINDOW_BYTES * trips.clamp(1, ROUND_TRIPS_MAX)
             }
             // The other half is for everything else.
-            Self::RangeReads | Self::Logins => processors.div_ceil(2) as u64,
+            Self::RangeReads | Self::Lists | Self::Logins => processors.div_ceil(2) as u64,
             // These also wait for their clients.
             Self::CatchUps => processors as u64 * 2,
         }

@@ -353,11 +353,11 @@ impl Admission {
         ORIGIN.scope(origin, self.admit_write(user, cost)).await
     }
 
-    /// Waits until a read of many keys or groups may run. Keep the seat until its answer is
-    /// encoded. A read with a deadline also waits for the earlier answers on its connection.
-    pub(crate) async fn admit_read(&self, user: &Principal) -> Result<Seat, Refusal> {
+    /// Waits until a range read or a list may run. Keep the seat until its answer is encoded.
+    /// A read with a deadline also waits for the earlier answers on its connection.
+    pub(crate) async fn admit_read(&self, class: Class, user: &Principal) -> Result<Seat, Refusal> {
         let (origin, began) = (ORIGIN.try_get().unwrap_or_default(), Instant::now());
-        let admit = || self.admit(Class::RangeReads, user, Cost::READ);
+        let admit = || self.admit(class, user, Cost::READ);
         let Some((timeout, backlog)) = origin.timeout.zip(BACKLOG.try_get().ok()) else {
             return admit().await;
         };
@@ -367,13 +367,13 @@ impl Admission {
                 drop(seat);
                 backlog.has_shrunk().await;
                 seat = admit().await?;
-                let strain = &self.shares[Class::RangeReads as usize].strain;
+                let strain = &self.shares[class as usize].strain;
                 lock(strain).note(clock::now(), Some(began.elapsed()));
             }
             Ok(seat)
         };
         let admitted = tokio::time::timeout(timeout / 2, in_turn).await;
-        admitted.unwrap_or_else(|_| Err(self.refuse(Class::RangeReads)))
+        admitted.unwrap_or_else(|_| Err(self.refuse(class)))
     }
 
     /// Waits until a password may be hashed.
@@ -552,7 +552,8 @@ impl Admission {
         let mut classes: Vec<_> = strained
             .map(|(it, _)| it.name().replace('_', " "))
             .collect();
-        if classes.is_empty() && lock(&self.port_strain).is_overloaded(now) {
+        let is_port_strained = lock(&self.port_strain).is_overloaded(now);
+        if classes.is_empty() && is_port_strained {
             classes.push("calls at the client port".into());
         }
         if classes.is_empty() {
@@ -563,6 +564,9 @@ impl Admission {
         for (Flow { user, address }, requests) in heaviest {
             let at = address.map_or_else(String::new, |it| format!(" at {it}"));
             parts.push(format!("{requests} of {:?}{at}", user.as_str()));
+        }
+        if is_port_strained && let Some((host, calls)) = self.footprints.heaviest_host() {
+            parts.push(format!("{calls} from {host} at the port"));
         }
         Some(parts.join("; "))
     }
@@ -594,20 +598,20 @@ mod tests {
     async fn a_cancelled_call_frees_its_place_even_if_it_was_just_admitted() {
         let (admission, user) = start();
         for is_admitted in [false, true] {
-            let mut seat = Some(admission.admit_read(&user).now_or_never().unwrap());
-            let mut next = Box::pin(admission.admit_read(&user));
+            let mut seat = Some(admission.admit_read(Class::RangeReads, &user).now_or_never().unwrap());
+            let mut next = Box::pin(admission.admit_read(Class::RangeReads, &user));
             assert!((&mut next).now_or_never().is_none());
             seat.take_if(|_| is_admitted);
             drop((next, seat));
         }
-        assert!(admission.admit_read(&user).now_or_never().is_some());
+        assert!(admission.admit_read(Class::RangeReads, &user).now_or_never().is_some());
     }
 
     #[tokio::test]
     async fn a_call_that_cannot_finish_in_time_is_refused_and_the_heaviest_caller_is_named() {
         let (admission, user) = start();
-        let _seat = admission.admit_read(&user).await;
-        let mut patient = Box::pin(admission.admit_read(&user));
+        let _seat = admission.admit_read(Class::RangeReads, &user).await;
+        let mut patient = Box::pin(admission.admit_read(Class::RangeReads, &user));
         assert!((&mut patient).now_or_never().is_none() && admission.overload().is_none());
         let timeout = Some(Duration::from_millis(2));
         let hurried = ORIGIN.scope(
@@ -615,7 +619,7 @@ mod tests {
                 timeout,
                 ..Origin::default()
             },
-            admission.admit_read(&user),
+            admission.admit_read(Class::RangeReads, &user),
         );
         assert!(matches!(
             hurried.await,
@@ -638,6 +642,11 @@ mod tests {
         lock(&admission.port_strain).note(clock::now() + second, Some(second));
         let why = admission.overload().unwrap();
         assert_eq!(why, "calls at the client port wait or are refused");
+        let connections = ["127.0.0.2:1", "127.0.0.2:2", "127.0.0.3:1"]
+            .map(|it| admission.footprints.open(it.parse().unwrap()));
+        let _waiting = connections.each_ref().map(|it| it.count_waiting_call());
+        let why = admission.overload().unwrap();
+        assert!(why.ends_with("; 2 from 127.0.0.2 at the port"), "{why}");
     }
 
     #[tokio::test]
@@ -648,7 +657,7 @@ mod tests {
                 timeout: timeout_ms.map(Duration::from_millis),
                 ..Origin::default()
             };
-            let read = BACKLOG.scope(Arc::clone(backlog), admission.admit_read(&user));
+            let read = BACKLOG.scope(Arc::clone(backlog), admission.admit_read(Class::RangeReads, &user));
             Box::pin(ORIGIN.scope(origin, read))
         };
         let (slow, other) = (Arc::<backlog::Backlog>::default(), Arc::default());

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use quorate_coord::{AccessChange, CONTRACT_VERSIONS, Command, Outcome, Reply, RequestKey, State};
 use quorate_keys::MemberKey;
+use quorate_replica::admission::Class;
 use quorate_replica::{Proposal, Refusal, Request, Response};
 use quorate_types::{
     Action, ClusterEpoch, ClusterId, ClusterTime, ContractVersion, DriftBound, FeatureLevel,
@@ -363,7 +364,7 @@ impl ApiState {
 
     /// Waits for the turn of a read that visits many groups.
     async fn admit_list(&self, caller: &Caller) -> Result<Seat, ApiError> {
-        let admitted = self.calls.admission.admit_read(&caller.principal).await;
+        let admitted = self.calls.admission.admit_read(Class::Lists, &caller.principal).await;
         let seat = admitted.map_err(refusal::of)?;
         // The read never waits, so without this the next ones would not meet a taken seat.
         tokio::task::yield_now().await;

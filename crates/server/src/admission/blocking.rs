@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use quorate_replica::Refusal;
+use quorate_replica::admission::Class;
 use quorate_types::Principal;
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
@@ -17,7 +18,7 @@ pub(crate) async fn read_aside<T: Send + 'static>(
     origin: Origin,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Refusal> {
-    let seat = ORIGIN.scope(origin, async move { admission.admit_read(&user).await });
+    let seat = ORIGIN.scope(origin, async move { admission.admit_read(Class::RangeReads, &user).await });
     run_admitted(seat, work).await
 }
 
@@ -57,7 +58,7 @@ mod tests {
     async fn a_stream_that_is_no_longer_polled_keeps_no_seat() {
         let (admission, user) = crate::admission::tests::start();
         let admission = Arc::new(admission);
-        let seat = admission.admit_read(&user).await;
+        let seat = admission.admit_read(Class::RangeReads, &user).await;
         let mut unread = Box::pin(read_aside(
             Arc::clone(&admission),
             user.clone(),
@@ -69,7 +70,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
         drop(seat);
-        assert!(admission.admit_read(&user).await.is_ok());
+        assert!(admission.admit_read(Class::RangeReads, &user).await.is_ok());
         assert_eq!(unread.await, Ok(7));
     }
 }

@@ -1,8 +1,9 @@
 //! Measures the memory of each client connection, whatever library or handler holds it
 //! (docs/guides/memory.md#connections). [`eviction`](super::eviction) decides which to close.
 
+use std::collections::BTreeMap;
 use std::future::poll_fn;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Instant;
@@ -54,6 +55,7 @@ impl Footprints {
             address,
             account: Account::default(),
             calls: Arc::default(),
+            waiting_calls: Arc::default(),
             unread: Unread::default(),
             intake_bytes: Default::default(),
             evicted: CancellationToken::new(),
@@ -63,6 +65,17 @@ impl Footprints {
     pub(super) fn update_metric(&self) {
         let bytes: usize = self.open.list().iter().map(|it| it.account.bytes()).sum();
         self.metrics.http_buffer_bytes.set(bytes as f64);
+    }
+
+    /// The host with the most calls that wait at the port, and their number.
+    pub(super) fn heaviest_host(&self) -> Option<(IpAddr, usize)> {
+        let mut hosts = BTreeMap::<IpAddr, usize>::new();
+        for connection in self.open.list() {
+            if let calls @ 1.. = connection.waiting_calls.load(Relaxed) {
+                *hosts.entry(connection.address.ip()).or_default() += calls;
+            }
+        }
+        hosts.into_iter().max_by_key(|(_, calls)| *calls)
     }
 
     /// Reads the process's memory use, and closes the connections that hold too much of it.
@@ -102,6 +115,8 @@ pub(crate) struct Footprint {
     address: SocketAddr,
     account: Account,
     calls: Arc<AtomicUsize>,
+    /// New calls that wait for their turn at the port.
+    waiting_calls: Arc<AtomicUsize>,
     unread: Unread,
     /// This connection's bytes in each [`Budget`].
     intake_bytes: [Arc<AtomicUsize>; Budget::COUNT],
@@ -128,6 +143,10 @@ impl Footprint {
 
     pub(crate) fn count_call(&self) -> Counted {
         Counted::add(&self.calls, 1)
+    }
+
+    pub(crate) fn count_waiting_call(&self) -> Counted {
+        Counted::add(&self.waiting_calls, 1)
     }
 
     pub(crate) fn count_unsent(&self, bytes: usize) -> Counted {

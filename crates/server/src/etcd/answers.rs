@@ -10,6 +10,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, Response};
 use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame};
+use quorate_replica::admission::Class;
 use tokio::sync::mpsc;
 use tonic::Status;
 
@@ -36,8 +37,18 @@ impl Etcd {
         caller: &Caller,
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
+        self.aside_in(Class::RangeReads, caller, work).await
+    }
+
+    /// Like [`aside`](Self::aside), for a read of either class.
+    pub(super) async fn aside_in<T: Send + 'static>(
+        &self,
+        class: Class,
+        caller: &Caller,
+        work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
+    ) -> Result<tonic::Response<T>, Status> {
         let admission = Arc::clone(&self.api.calls.admission);
-        let seat = admission.admit_read(&caller.sharer()).await;
+        let seat = admission.admit_read(class, &caller.sharer()).await;
         let copies = answer_copies();
         let checked = move || {
             let (answer, bytes) = work()?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_coord::kv::{self, KvOp, KvOpReply, KvStore, Range, RangeReply, TxnReply};
 use quorate_coord::{Command, Reply, State};
+use quorate_replica::admission::Class;
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::kv_server::Kv;
 use tokio_stream::Stream;
@@ -15,7 +16,7 @@ use super::reservation::{key_list_bytes, reserve_read};
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
 use crate::admission::read_ahead::ReadAhead;
 use crate::admission::turn::Pace;
-use crate::admission::{Budget, Counted, answer_copies};
+use crate::admission::{BULK_ANSWER_BYTES, Budget, Counted, answer_copies};
 use crate::http::meter::Meter;
 use crate::publish::Version;
 
@@ -406,7 +407,8 @@ impl Etcd {
             caller.clone(),
             self.header(0),
         );
-        self.aside(caller, move || {
+        let class = class_of(publisher.version().state.kv(), &op);
+        self.aside_in(class, caller, move || {
             let version = publisher.version();
             check_rights(&version.state, &reader, &op)?;
             let revision = convert::signed(version.state.kv().revision());
@@ -475,14 +477,47 @@ fn is_small(store: &KvStore, op: &KvOp) -> bool {
         KvOp::Range(read) if read.limit == 1 => MANY_KEYS,
         _ => FEW_KEYS,
     };
+    is_within(store, op, keys_max, LARGE_BYTES)
+}
+
+/// The class of a read that needs admission. In a single class, a short read would wait for a long
+/// one of each flooding connection.
+fn class_of(store: &KvStore, op: &KvOp) -> Class {
+    match is_within(store, op, MANY_KEYS, BULK_ANSWER_BYTES) {
+        true => Class::Lists,
+        false => Class::RangeReads,
+    }
+}
+
+fn is_within(store: &KvStore, op: &KvOp, keys_max: usize, bytes_limit: usize) -> bool {
     store.effort(op, SMALL_EFFORT) < SMALL_EFFORT
-        && (store.read_bytes(op, keys_max)).is_some_and(|bytes| bytes < LARGE_BYTES)
+        && (store.read_bytes(op, keys_max)).is_some_and(|bytes| bytes < bytes_limit)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::etcd::space::Space;
+
+    #[test]
+    fn only_a_range_of_few_keys_and_bytes_is_a_list() {
+        let mut space = Space::default();
+        for (prefix, keys, bytes) in [("a", 500, 1), ("b", 501, 1), ("c", 2, 600_000)] {
+            for key in 0..keys {
+                space.put(&format!("{prefix}/{key}"), &"v".repeat(bytes));
+            }
+        }
+        let classes = ["a", "b", "c"].map(|prefix| {
+            let request = pb::RangeRequest {
+                key: format!("{prefix}/").into(),
+                range_end: format!("{prefix}0").into(),
+                ..Default::default()
+            };
+            let op = KvOp::Range(convert::range(&request).unwrap());
+            class_of(space.publisher.version().state.kv(), &op)
+        });
+        assert_eq!(classes, [Class::Lists, Class::RangeReads, Class::RangeReads]);
+    }
 
     #[test]
     fn a_waiter_reads_a_long_queue_without_admission() {

@@ -104,15 +104,15 @@ impl Meter {
             Body::new(body)
         } else {
             let mut upload = self.upload(body, &intake, kind, is_stream, is_grpc);
-            let mut waits_since = None;
+            let mut waiting = None;
             let turn = paced.await_turn(|cx| {
-                waits_since.get_or_insert_with(Instant::now);
+                waiting.get_or_insert_with(|| (Instant::now(), self.footprint.count_waiting_call()));
                 upload.count_early(cx)
             });
             if let Err(refusal) = turn.await {
                 return refuse(refusal);
             }
-            if let Some(since) = waits_since {
+            if let Some((since, _counted)) = waiting {
                 self.admission.note_port_wait(since.elapsed());
             }
             Body::new(upload)
