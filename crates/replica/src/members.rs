@@ -98,7 +98,11 @@ impl Replica {
         out: &mut Vec<Output>,
     ) {
         for probe in std::mem::take(&mut self.membership.probes) {
-            match self.lacks_disks(now, &probe.call.change, probe.index) {
+            let ChangeCall { origin, change, .. } = &probe.call;
+            match self.lacks_disks(now, change, probe.index) {
+                // A silent voter may have returned during the probe.
+                None if origin.is_none() && self.change_by_policy(now).as_ref() != Some(change) => {
+                }
                 None => self.begin_change(now, &probe.call, orders, out),
                 Some(_) if now < probe.deadline => self.membership.probes.push(probe),
                 Some(error) => {

@@ -172,6 +172,24 @@ fn a_spare_whose_disk_hangs_does_not_keep_another_waiting() {
 }
 
 #[test]
+fn a_voter_that_returns_while_its_spare_is_probed_keeps_its_place() {
+    let mut cluster = cluster();
+    let ([silent, _], spare) = (followers(&cluster), ReplicaId(4));
+    cluster.cut.insert(silent);
+    cluster.run(ms(1_000));
+    cluster.slow_disks.insert(spare, Default::default());
+    let log_end = |cluster: &Cluster| cluster.replicas[&cluster.leader()].last_index();
+    let before_probe = log_end(&cluster);
+    while log_end(&cluster) == before_probe {
+        cluster.run(ms(10));
+    }
+    cluster.cut.clear();
+    cluster.run(ms(600));
+    cluster.run_with_syncs(3_000);
+    assert!(votes(&cluster, silent) && !votes(&cluster, spare));
+}
+
+#[test]
 fn a_pause_of_all_servers_is_no_silence_of_a_voter() {
     let mut cluster = cluster();
     let [late, _] = followers(&cluster);

@@ -54,7 +54,7 @@ impl Cluster {
         self.step(id, Input::Persisted { through });
     }
 
-    fn run_with_syncs(&mut self, time_ms: u64) {
+    pub(super) fn run_with_syncs(&mut self, time_ms: u64) {
         for _ in 0..time_ms / 5 {
             self.run(ms(5));
             for id in Vec::from_iter(self.slow_disks.keys().copied()) {
