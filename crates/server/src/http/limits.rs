@@ -56,8 +56,11 @@ pub(super) fn builder<E>(executor: E) -> auto::Builder<E> {
 /// Whether a connection was closed because of one of these limits.
 pub(super) fn is_exceeded(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |it| (*it).source());
-    let found = causes.find_map(|it| it.downcast_ref::<h2::Error>());
+    // The timeout of an idle HTTP/1 connection has no source.
+    let is_ping_timeout = |it: &hyper::Error| it.is_timeout() && it.source().is_some();
     let is_limit =
         |it: &h2::Error| it.is_library() && it.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM);
-    found.is_some_and(is_limit)
+    causes.any(|it| {
+        it.downcast_ref().is_some_and(is_limit) || it.downcast_ref().is_some_and(is_ping_timeout)
+    })
 }

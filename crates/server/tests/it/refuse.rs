@@ -59,6 +59,27 @@ async fn garbage_on_both_ports_is_closed_counted_and_harmless() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_ping_timeout_counts_as_a_closure_but_an_idle_http_1_connection_does_not() {
+    let cluster = Cluster::start(1).await;
+    let server = cluster.server(cluster.leader().await);
+    let stay_silent_after = async |opening: &[u8]| {
+        let mut stream = TcpStream::connect(server.client_address()).await.unwrap();
+        stream.write_all(opening).await.unwrap();
+        stream.read_to_end(&mut Vec::new()).await.unwrap();
+    };
+    tokio::join!(
+        stay_silent_after(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"),
+        stay_silent_after(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"),
+    );
+    let value = |name| metric(&server.metrics_text(), name);
+    eventually("one closure is counted", || {
+        let closures = value("quorate_client_connections_over_limit_total");
+        (value("quorate_client_connections") == 0.0 && closures == 1.0).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_foreign_cluster_is_refused_on_both_sides() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
