@@ -9,6 +9,7 @@ pub(crate) mod headers;
 mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
+mod outflow;
 pub(crate) mod pacer;
 mod record;
 mod request_size;
@@ -32,6 +33,7 @@ use axum::{Extension, Json, Router};
 use futures_util::FutureExt;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
+use quorate_replica::admission::Flow;
 use quorate_types::{Action, GroupName, Principal};
 use quorate_wire::PolledLast;
 use quorate_wire::api::{ApiError, Phase};
@@ -309,14 +311,18 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
-    let service = |principal| Service {
-        principal,
-        connection,
+    let service = |principal: Principal| Service {
         meter: Meter::new(
             Arc::clone(&routes.admission),
             pacers,
             Arc::clone(&footprint),
+            Flow {
+                user: principal.clone(),
+                address: Some(connection.address),
+            },
         ),
+        principal,
+        connection,
         slot: Arc::clone(&slot),
         footprint,
         routes: Arc::clone(&routes),

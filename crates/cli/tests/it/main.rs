@@ -35,6 +35,7 @@ mod lock_sdk;
 mod many_groups;
 mod members;
 mod memory;
+mod narrow_link;
 mod nodes;
 mod op;
 mod op_redis;
