@@ -35,8 +35,6 @@ const ROUND_TRIPS_MAX: u64 = 32;
 const WRITE_TIME: Duration = Duration::from_millis(30);
 /// The same for bulk writes.
 const BULK_TIME: Duration = Duration::from_millis(60);
-/// The first capacity of [`Class::Answers`]. The server then adapts it to its link.
-pub const ANSWER_WINDOW_BYTES: u64 = 256 << 10;
 /// A small write costs as much as this many bytes.
 const WRITE_BYTES_MIN: u64 = 1 << 10;
 /// A write of this size is bulk.
@@ -63,13 +61,11 @@ pub enum Class {
     Logins,
     /// What nodes and agents report or ask for, and what steers an overload.
     VitalWrites,
-    /// The bytes of long answers, on their way out.
-    Answers,
 }
 
 impl Class {
     /// All classes, in the order of their numbers.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 7] = [
         Self::Writes,
         Self::BulkWrites,
         Self::RangeReads,
@@ -77,7 +73,6 @@ impl Class {
         Self::CatchUps,
         Self::Logins,
         Self::VitalWrites,
-        Self::Answers,
     ];
 
     /// Its name in metrics.
@@ -91,7 +86,6 @@ impl Class {
             Self::CatchUps => "catch_ups",
             Self::Logins => "logins",
             Self::VitalWrites => "vital_writes",
-            Self::Answers => "answers",
         }
     }
 
@@ -107,7 +101,6 @@ impl Class {
             Self::RangeReads | Self::Lists | Self::Logins => processors.div_ceil(2) as u64,
             // These also wait for their clients.
             Self::CatchUps => processors as u64 * 2,
-            Self::Answers => ANSWER_WINDOW_BYTES,
         }
     }
 }

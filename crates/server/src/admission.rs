@@ -4,7 +4,6 @@
 //! more than the wait.
 
 pub(crate) mod backlog;
-pub(crate) mod bandwidth;
 pub(crate) mod blocking;
 pub(crate) mod cgroup;
 mod eviction;
@@ -18,7 +17,6 @@ mod pressure;
 pub(crate) mod read_ahead;
 mod registry;
 pub(crate) mod report;
-mod send_window;
 mod slow_streams;
 mod trailing;
 pub(crate) mod turn;
@@ -43,7 +41,6 @@ use quorate_types::Principal;
 use tokio::sync::oneshot;
 
 use self::backlog::BACKLOG;
-use self::bandwidth::InFlight;
 use self::footprint::Footprints;
 use self::heaviest::Heaviest;
 pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
@@ -234,7 +231,6 @@ pub(crate) struct Admission {
     /// Long waits for the client port's pacer, which come before a call has a class.
     port_strain: Mutex<Strain>,
     heaviest: Mutex<Heaviest>,
-    in_flight: InFlight,
     witness_log: WitnessLog,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
@@ -264,7 +260,6 @@ impl Admission {
             stream_warnings: Throttle::default(),
             port_strain: Mutex::default(),
             heaviest: Mutex::default(),
-            in_flight: InFlight::default(),
             witness_log: WitnessLog::default(),
             buckets: Mutex::default(),
             metrics,
@@ -603,23 +598,13 @@ mod tests {
     async fn a_cancelled_call_frees_its_place_even_if_it_was_just_admitted() {
         let (admission, user) = start();
         for is_admitted in [false, true] {
-            let mut seat = Some(
-                admission
-                    .admit_read(Class::RangeReads, &user)
-                    .now_or_never()
-                    .unwrap(),
-            );
+            let mut seat = Some(admission.admit_read(Class::RangeReads, &user).now_or_never().unwrap());
             let mut next = Box::pin(admission.admit_read(Class::RangeReads, &user));
             assert!((&mut next).now_or_never().is_none());
             seat.take_if(|_| is_admitted);
             drop((next, seat));
         }
-        assert!(
-            admission
-                .admit_read(Class::RangeReads, &user)
-                .now_or_never()
-                .is_some()
-        );
+        assert!(admission.admit_read(Class::RangeReads, &user).now_or_never().is_some());
     }
 
     #[tokio::test]
@@ -672,10 +657,7 @@ mod tests {
                 timeout: timeout_ms.map(Duration::from_millis),
                 ..Origin::default()
             };
-            let read = BACKLOG.scope(
-                Arc::clone(backlog),
-                admission.admit_read(Class::RangeReads, &user),
-            );
+            let read = BACKLOG.scope(Arc::clone(backlog), admission.admit_read(Class::RangeReads, &user));
             Box::pin(ORIGIN.scope(origin, read))
         };
         let (slow, other) = (Arc::<backlog::Backlog>::default(), Arc::default());

@@ -9,7 +9,6 @@ pub(crate) mod headers;
 mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
-mod outflow;
 pub(crate) mod pacer;
 mod record;
 mod request_size;
@@ -33,7 +32,6 @@ use axum::{Extension, Json, Router};
 use futures_util::FutureExt;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
-use quorate_replica::admission::Flow;
 use quorate_types::{Action, GroupName, Principal};
 use quorate_wire::PolledLast;
 use quorate_wire::api::{ApiError, Phase};
@@ -311,18 +309,14 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
-    let service = |principal: Principal| Service {
+    let service = |principal| Service {
+        principal,
+        connection,
         meter: Meter::new(
             Arc::clone(&routes.admission),
             pacers,
             Arc::clone(&footprint),
-            Flow {
-                user: principal.clone(),
-                address: Some(connection.address),
-            },
         ),
-        principal,
-        connection,
         slot: Arc::clone(&slot),
         footprint,
         routes: Arc::clone(&routes),

@@ -15,7 +15,6 @@ use quorate_replica::{Lane, PeerMessage};
 use quorate_types::ReplicaId;
 
 mod dial;
-mod echo;
 mod frame;
 mod handshake;
 mod impostor;
@@ -29,7 +28,6 @@ mod stream;
 mod trouble;
 
 pub(crate) use dial::{Dialler, dial_forever};
-pub(crate) use echo::Echo;
 pub(crate) use handshake::{Introduction, Process};
 pub(crate) use levels::Levels;
 pub(crate) use listen::{PeerListener, accept_forever, configure, limit_segments};
@@ -123,16 +121,6 @@ impl Peers {
             .iter()
             .filter_map(|(peer, lanes)| Some((*peer, lanes.path.round_trips.summary(now)?)));
         measured.collect()
-    }
-
-    /// Has a liveness question sent to each connected peer, and returns the best answer so far.
-    pub(crate) fn request_echo(&self) -> Option<Echo> {
-        let links = self.links.read().expect("no holder of this lock panics");
-        let echoes = links.values().filter_map(|Lanes { path, .. }| {
-            path.request_probe()?;
-            path.echoes.last()
-        });
-        Echo::best(&Vec::from_iter(echoes))
     }
 
     /// Queues a message without waiting. A full lane drops its oldest message; a lane without a

@@ -35,7 +35,6 @@ mod lock_sdk;
 mod many_groups;
 mod members;
 mod memory;
-mod narrow_link;
 mod nodes;
 mod op;
 mod op_redis;

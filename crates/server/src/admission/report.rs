@@ -36,7 +36,6 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
         follow_groups(&api),
         follow_queues(&api),
         follow_lag(&api),
-        super::bandwidth::follow_forever(&api.calls.admission, &api.peers),
         report(&api)
     );
 }

@@ -4,7 +4,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
@@ -13,10 +13,8 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use quorate_replica::Refusal;
-use quorate_replica::admission::Flow;
 
 use super::kind::{Kind, streams_requests};
-use super::outflow::{Outflow, PACED_BYTES};
 use super::pacer::{Lane, Paced, Pacers, Running};
 pub(crate) use super::upload::SharedIntake;
 use super::upload::{CALL_BYTES, Upload};
@@ -51,8 +49,6 @@ pub(crate) struct Meter {
     vital_lane: Arc<Lane>,
     backlog: Arc<Backlog>,
     footprint: Arc<Footprint>,
-    /// Whose share of the link its answers use.
-    flow: Flow,
 }
 
 impl Meter {
@@ -60,7 +56,6 @@ impl Meter {
         admission: Arc<Admission>,
         pacers: &Pacers,
         footprint: Arc<Footprint>,
-        flow: Flow,
     ) -> Arc<Self> {
         Arc::new(Self {
             admission,
@@ -69,7 +64,6 @@ impl Meter {
             vital_lane: pacers.vital.lane(),
             backlog: Arc::default(),
             footprint,
-            flow,
         })
     }
 
@@ -112,8 +106,7 @@ impl Meter {
             let mut upload = self.upload(body, &intake, kind, is_stream, is_grpc);
             let mut waiting = None;
             let turn = paced.await_turn(|cx| {
-                waiting
-                    .get_or_insert_with(|| (Instant::now(), self.footprint.count_waiting_call()));
+                waiting.get_or_insert_with(|| (Instant::now(), self.footprint.count_waiting_call()));
                 upload.count_early(cx)
             });
             if let Err(refusal) = turn.await {
@@ -250,7 +243,6 @@ impl Meter {
         };
         let mut download = Download {
             first: None,
-            outflow: None,
             _call: call,
             paced: Paced::new(Arc::clone(&self.lane)),
             meter: self,
@@ -282,7 +274,6 @@ fn hold(body: Body, intake: SharedIntake) -> Body {
 /// A response's body.
 struct Download {
     first: Option<Result<Frame<Bytes>, axum::Error>>,
-    outflow: Option<Outflow>,
     /// A call counts while its answer waits for the client, however small that is.
     _call: Option<SharedIntake>,
     body: Body,
@@ -311,54 +302,10 @@ impl Download {
     /// known size, and would wait uncounted.
     fn encode_first(&mut self) {
         let mut cx = Context::from_waker(Waker::noop());
-        match self.poll_counted(&mut cx) {
+        match Pin::new(&mut *self).poll_frame(&mut cx) {
             Poll::Ready(Some(first)) => self.first = Some(first),
             Poll::Ready(None) | Poll::Pending => self.paced.extend_turn(),
         }
-    }
-
-    /// The next frame, which counts as unsent from here on.
-    fn poll_counted(&mut self, cx: &mut Context<'_>) -> Polled {
-        if let Some(first) = self.first.take() {
-            return Poll::Ready(Some(first));
-        }
-        let frame = match self
-            .paced
-            .poll_work(cx, |cx| Pin::new(&mut self.body).poll_frame(cx))
-        {
-            Poll::Ready(Some(Ok(frame))) => frame,
-            other => return other,
-        };
-        let size = frame.data_ref().map_or(0, Bytes::len);
-        if size < COUNTED_BYTES {
-            if self.kind != Kind::Stream || self.is_grpc {
-                self.paced.extend_turn();
-            }
-            if self.kind != Kind::Stream || size == 0 {
-                return Poll::Ready(Some(Ok(frame)));
-            }
-        }
-        Poll::Ready(Some(match self.meter.check_answer(self.kind, size) {
-            Ok(()) => {
-                let piece = |bytes| Piece {
-                    bytes,
-                    _unsent: [
-                        self.meter.admission.unsent(size),
-                        self.meter.footprint.count_unsent(size),
-                    ],
-                    // A client may leave a stream unread for good.
-                    _queued: (self.kind != Kind::Stream).then(|| self.meter.backlog.add(size)),
-                };
-                Ok(frame.map_data(|bytes| Bytes::from_owner(piece(bytes))))
-            }
-            Err(refusal) => self.refuse(refusal),
-        }))
-    }
-
-    /// Whether a frame has to wait for room on the link.
-    fn needs_room(&self, frame: &Frame<Bytes>) -> bool {
-        !matches!(self.kind, Kind::Vital | Kind::Scrape)
-            && frame.data_ref().is_some_and(|it| it.len() >= PACED_BYTES)
     }
 
     /// A stream is reset instead, since it may be in the middle of a message. Clients then resume.
@@ -387,25 +334,44 @@ impl HttpBody for Download {
 
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
         let this = self.get_mut();
-        let outflow = match &mut this.outflow {
-            Some(outflow) => outflow,
-            None => match ready!(this.poll_counted(cx)) {
-                Some(Ok(frame)) if this.needs_room(&frame) => {
-                    // Clients of JSON streams take each chunk or WebSocket message for one value.
-                    let may_split = this.is_grpc || this.kind != Kind::Stream;
-                    let data = frame.into_data().expect("only data needs room");
-                    this.outflow.insert(Outflow::new(data, may_split))
-                }
-                other => return Poll::Ready(other),
-            },
+        if let Some(first) = this.first.take() {
+            return Poll::Ready(Some(first));
+        }
+        let frame = match this
+            .paced
+            .poll_work(cx, |cx| Pin::new(&mut this.body).poll_frame(cx))
+        {
+            Poll::Ready(Some(Ok(frame))) => frame,
+            other => return other,
         };
-        let piece = ready!(outflow.poll_piece(cx, &this.meter.admission, &this.meter.flow));
-        this.outflow.take_if(|it| it.bytes_left() == 0);
-        Poll::Ready(Some(Ok(Frame::data(piece))))
+        let size = frame.data_ref().map_or(0, Bytes::len);
+        if size < COUNTED_BYTES {
+            if this.kind != Kind::Stream || this.is_grpc {
+                this.paced.extend_turn();
+            }
+            if this.kind != Kind::Stream || size == 0 {
+                return Poll::Ready(Some(Ok(frame)));
+            }
+        }
+        Poll::Ready(Some(match this.meter.check_answer(this.kind, size) {
+            Ok(()) => {
+                let piece = |bytes| Piece {
+                    bytes,
+                    _unsent: [
+                        this.meter.admission.unsent(size),
+                        this.meter.footprint.count_unsent(size),
+                    ],
+                    // A client may leave a stream unread for good.
+                    _queued: (this.kind != Kind::Stream).then(|| this.meter.backlog.add(size)),
+                };
+                Ok(frame.map_data(|bytes| Bytes::from_owner(piece(bytes))))
+            }
+            Err(refusal) => this.refuse(refusal),
+        }))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.first.is_none() && self.outflow.is_none() && self.body.is_end_stream()
+        self.first.is_none() && self.body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {
@@ -413,7 +379,7 @@ impl HttpBody for Download {
             Some(Ok(frame)) => frame.data_ref().map_or(0, Bytes::len) as u64,
             // With a length of 0, a refused answer would pass for an empty one.
             Some(Err(_)) => return SizeHint::new(),
-            None => self.outflow.as_ref().map_or(0, Outflow::bytes_left) as u64,
+            None => 0,
         };
         (self.body.size_hint().exact())
             .map_or_else(SizeHint::new, |rest| SizeHint::with_exact(first + rest))

@@ -504,11 +504,9 @@ impl Dialler {
                     self.memory.note_report(bytes[read - 1]);
                     let now = Instant::now();
                     // On the other lanes, questions wait behind large messages.
-                    let is_vital = self.lane == Lane::Vital;
-                    if let Some(asked_at) = pulse.asked_at().filter(|_| is_vital) {
-                        self.path.echoes.note(asked_at, now);
-                    }
-                    if let Some(round_trip) = pulse.answered(now).filter(|_| is_vital) {
+                    if let Some(round_trip) = pulse.answered(now)
+                        && self.lane == Lane::Vital
+                    {
                         self.path.round_trips.note(now, round_trip);
                     }
                 }

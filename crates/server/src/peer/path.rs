@@ -12,7 +12,6 @@ use quorate_replica::Input;
 use quorate_types::ReplicaId;
 use tokio::sync::{Notify, watch};
 
-use super::echo::Echoes;
 use super::trouble::Trouble;
 use crate::publish::recent::Recent;
 use crate::threads::inbox::Inbox;
@@ -31,7 +30,6 @@ pub(crate) struct Path {
     probe: watch::Sender<Option<tokio::time::Instant>>,
     /// Round trips measured on the vital lane.
     pub(super) round_trips: Recent,
-    pub(super) echoes: Echoes,
     /// From the peer's last answer.
     pub(crate) trouble: Trouble,
 }
@@ -73,7 +71,6 @@ impl Path {
             challenge: Notify::new(),
             probe: watch::Sender::new(None),
             round_trips: Recent::default(),
-            echoes: Echoes::default(),
             trouble: Trouble::default(),
         }
     }
@@ -99,10 +96,12 @@ impl Path {
 
     /// Whether the peer answers. A frozen one keeps its connection, so this asks it.
     pub(crate) async fn answers(&self) -> bool {
-        let Some(since) = self.request_probe() else {
+        if !self.state.borrow().is_up {
             return false;
-        };
-        let mut probe = self.probe.subscribe();
+        }
+        let (mut since, mut probe) = (tokio::time::Instant::now(), self.probe.subscribe());
+        self.probe
+            .send_modify(|it| since = *it.get_or_insert(since));
         tokio::time::timeout_at(
             since + PROBE_TIMEOUT,
             probe.wait_for(|it| *it != Some(since)),
@@ -111,15 +110,7 @@ impl Path {
         .is_ok()
     }
 
-    /// Has a question sent soon, and returns since when one is wanted. `None` without a connection.
-    pub(super) fn request_probe(&self) -> Option<tokio::time::Instant> {
-        let mut since = self.state.borrow().is_up.then(tokio::time::Instant::now)?;
-        self.probe
-            .send_modify(|it| since = *it.get_or_insert(since));
-        Some(since)
-    }
-
-    /// Waits until a probe needs a question to be sent.
+    /// Waits until [`answers`](Self::answers) needs a question to be sent.
     pub(super) async fn probed(&self) {
         drop(self.probe.subscribe().wait_for(Option::is_some).await);
     }

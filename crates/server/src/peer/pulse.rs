@@ -92,11 +92,6 @@ impl Pulse {
         (sample < patience).then_some(sample)
     }
 
-    /// When the open question was sent.
-    pub(super) fn asked_at(&self) -> Option<Instant> {
-        self.lock().asked
-    }
-
     /// When the open question becomes a doubt.
     fn doubted_at(&self) -> Option<Instant> {
         let state = self.lock();
