@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use quorate_coord::{Event, State};
 use quorate_replica::{AppliedEntry, Feed, FeedLimits, Next, Place, Published};
 use quorate_types::{
@@ -116,6 +116,7 @@ pub(crate) struct Retired {
 ///   both misses nothing.
 pub(crate) struct Publisher {
     version: ArcSwap<Version>,
+    before_compaction: ArcSwapOption<Version>,
     ring: Mutex<Feed<Arc<Batch>>>,
     applied: watch::Sender<(LogIndex, Revision)>,
     /// Notified when the ring changes. Writes of keys leave it alone.
@@ -137,6 +138,7 @@ impl Publisher {
                 applied,
                 clocks,
             }),
+            before_compaction: ArcSwapOption::empty(),
             ring: Mutex::new(Feed::new(RING)),
             applied: watch::Sender::new((applied, revision)),
             waiting: Waiting::default(),
@@ -150,6 +152,12 @@ impl Publisher {
     /// The newest version.
     pub(crate) fn version(&self) -> Arc<Version> {
         self.version.load_full()
+    }
+
+    /// The version that the first compaction since the last call has replaced. It may have changes
+    /// that synced watches have yet to get, and that no later version has.
+    fn take_before_compaction(&self) -> Option<Arc<Version>> {
+        self.before_compaction.swap(None)
     }
 
     /// The newest version, and the place in the ring right after it.
@@ -231,6 +239,11 @@ impl Publisher {
             &self.version.load().state,
             &published.state,
         );
+        let compacts =
+            published.state.kv().own_compacted() > self.version.load().state.kv().own_compacted();
+        if compacts && !published.reset && self.before_compaction.load().is_none() {
+            self.before_compaction.store(Some(self.version()));
+        }
         let changes_ring = published.reset || batch.is_some();
         let retired = {
             let mut ring = self.lock();

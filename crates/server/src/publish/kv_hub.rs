@@ -141,33 +141,41 @@ impl KvHub {
         let mut woken = Vec::new();
         loop {
             changes.borrow_and_update();
-            let mut version = self.publisher.version();
-            loop {
-                let (newest, began) = (self.publisher.version(), Instant::now());
-                let more = {
-                    let mut watches = self.lock();
-                    // The newest version has the earlier changes too, unless a compaction has
-                    // overtaken dispatch. That would cancel all watches, so finish the older one.
-                    if newest.state.kv().own_compacted() <= watches.dispatched() + 1 {
-                        self.release(std::mem::replace(&mut version, newest));
-                    }
-                    watches.note_room(self.admission.room().max(ROOM_BYTES_MIN));
-                    watches.dispatch(version.state.kv(), &mut woken)
-                };
-                for waker in woken.drain(..) {
-                    waker.notify_one();
-                }
-                if began.elapsed() > LONG_PIECE {
-                    tokio::time::sleep(began.elapsed()).await;
-                }
-                if !more {
-                    break;
-                }
-                yield_to_ready().await;
+            let newest = self.publisher.version();
+            if let Some(older) = self.publisher.take_before_compaction() {
+                self.dispatch_through(older, &mut woken).await;
             }
-            self.release(version);
+            self.dispatch_through(newest, &mut woken).await;
             changes.changed().await.expect("self holds the publisher");
         }
+    }
+
+    /// Dispatches at least the changes of `version`.
+    async fn dispatch_through(&self, mut version: Arc<Version>, woken: &mut Vec<Arc<Notify>>) {
+        loop {
+            let (newest, began) = (self.publisher.version(), Instant::now());
+            let more = {
+                let mut watches = self.lock();
+                // The newest version has the earlier changes too, unless a compaction has
+                // overtaken dispatch. That would cancel all watches, so finish the older one.
+                if newest.state.kv().own_compacted() <= watches.dispatched() + 1 {
+                    self.release(std::mem::replace(&mut version, newest));
+                }
+                watches.note_room(self.admission.room().max(ROOM_BYTES_MIN));
+                watches.dispatch(version.state.kv(), woken)
+            };
+            for waker in woken.drain(..) {
+                waker.notify_one();
+            }
+            if began.elapsed() > LONG_PIECE {
+                tokio::time::sleep(began.elapsed()).await;
+            }
+            if !more {
+                break;
+            }
+            yield_to_ready().await;
+        }
+        self.release(version);
     }
 
     /// Drops a version. After a compaction nobody else may hold its history, and freeing that on
@@ -337,6 +345,27 @@ mod tests {
         for (revision, watch) in wide {
             assert_eq!(watch.await.unwrap(), Ok(revision));
         }
+    }
+
+    #[tokio::test]
+    async fn a_compaction_before_dispatch_has_woken_cancels_no_synced_watch() {
+        let (mut space, hub) = start();
+        let (stream, mut reader) = hub.open(crate::tls::anonymous());
+        stream.create(&KvWatchSpec {
+            range: range("lock", ""),
+            ..KvWatchSpec::default()
+        });
+        reader.next().await;
+        space.put("lock", "");
+        space.put("other", "");
+        space.compact(hub.newest().try_into().unwrap());
+        tokio::spawn(Arc::clone(&hub).dispatch_forever());
+        let notices = reader.next().await;
+        assert!(
+            matches!(notices[..], [KvNotice::Events { .. }]),
+            "{notices:?}"
+        );
+        assert!(hub.publisher.take_before_compaction().is_none());
     }
 
     #[tokio::test]
