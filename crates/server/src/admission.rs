@@ -68,6 +68,8 @@ pub(crate) const LARGE_BYTES: usize = 64 << 10;
 pub(crate) const COUNTED_BYTES: usize = 4 << 10;
 /// While memory is short, counted answers are refused once clients have this much left to read.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
+/// What a new connection takes once it has made a call.
+const CONNECTION_BYTES: usize = 60 << 10;
 
 pub(crate) static PROCESSORS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(1, |it| it.get()));
@@ -227,6 +229,7 @@ pub(crate) struct Admission {
     /// All connections' bytes in each [`Budget`].
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
+    silent_connection_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
     /// Long waits for the client port's pacer, which come before a call has a class.
     port_strain: Mutex<Strain>,
@@ -257,6 +260,7 @@ impl Admission {
             reserved_bytes: Arc::default(),
             intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
+            silent_connection_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
             port_strain: Mutex::default(),
             heaviest: Mutex::default(),
@@ -403,8 +407,19 @@ impl Admission {
         }
     }
 
+    /// Sets memory aside for a connection that has yet to allocate its buffers. Thousands of silent
+    /// ones can begin at once, faster than any could be closed.
+    pub(crate) fn reserve_connection(&self) -> Counted {
+        Counted::add(&self.silent_connection_bytes, CONNECTION_BYTES)
+    }
+
     pub(crate) fn lacks_memory(&self) -> bool {
         self.memory.pressure() >= Pressure::Exhausted
+    }
+
+    pub(crate) fn lacks_memory_for_connections(&self) -> bool {
+        let reserved = self.silent_connection_bytes.load(Ordering::Relaxed);
+        self.lacks_memory() || self.memory.is_at_limit_with(reserved as u64)
     }
 
     pub(crate) fn is_at_limit(&self) -> bool {
@@ -598,13 +613,23 @@ mod tests {
     async fn a_cancelled_call_frees_its_place_even_if_it_was_just_admitted() {
         let (admission, user) = start();
         for is_admitted in [false, true] {
-            let mut seat = Some(admission.admit_read(Class::RangeReads, &user).now_or_never().unwrap());
+            let mut seat = Some(
+                admission
+                    .admit_read(Class::RangeReads, &user)
+                    .now_or_never()
+                    .unwrap(),
+            );
             let mut next = Box::pin(admission.admit_read(Class::RangeReads, &user));
             assert!((&mut next).now_or_never().is_none());
             seat.take_if(|_| is_admitted);
             drop((next, seat));
         }
-        assert!(admission.admit_read(Class::RangeReads, &user).now_or_never().is_some());
+        assert!(
+            admission
+                .admit_read(Class::RangeReads, &user)
+                .now_or_never()
+                .is_some()
+        );
     }
 
     #[tokio::test]
@@ -657,7 +682,10 @@ mod tests {
                 timeout: timeout_ms.map(Duration::from_millis),
                 ..Origin::default()
             };
-            let read = BACKLOG.scope(Arc::clone(backlog), admission.admit_read(Class::RangeReads, &user));
+            let read = BACKLOG.scope(
+                Arc::clone(backlog),
+                admission.admit_read(Class::RangeReads, &user),
+            );
             Box::pin(ORIGIN.scope(origin, read))
         };
         let (slow, other) = (Arc::<backlog::Backlog>::default(), Arc::default());
@@ -732,6 +760,18 @@ mod tests {
         assert!(admission.reserve(200 << 20).is_err() && admission.reserve(1_000).is_ok());
         drop(first);
         assert!(admission.reserve(200 << 20).is_ok() && admission.check_answer(400 << 20).is_err());
+    }
+
+    #[test]
+    fn silent_connections_fill_the_port_before_their_buffers_could_fill_the_memory() {
+        let (admission, _) = start();
+        admission.memory.note(600 << 20);
+        let accept =
+            || (!admission.lacks_memory_for_connections()).then(|| admission.reserve_connection());
+        let mut silent = Vec::from_iter(std::iter::from_fn(accept).take(16_384));
+        assert_eq!(silent.len(), 6_013);
+        silent.pop();
+        assert!(accept().is_some() && !admission.lacks_memory());
     }
 
     #[test]

@@ -364,7 +364,11 @@ impl ApiState {
 
     /// Waits for the turn of a read that visits many groups.
     async fn admit_list(&self, caller: &Caller) -> Result<Seat, ApiError> {
-        let admitted = self.calls.admission.admit_read(Class::Lists, &caller.principal).await;
+        let admitted = self
+            .calls
+            .admission
+            .admit_read(Class::Lists, &caller.principal)
+            .await;
         let seat = admitted.map_err(refusal::of)?;
         // The read never waits, so without this the next ones would not meet a taken seat.
         tokio::task::yield_now().await;

@@ -252,7 +252,7 @@ async fn accept_forever(
                 continue;
             }
         };
-        if slots.is_full(routes.admission.lacks_memory()) {
+        if slots.is_full(routes.admission.lacks_memory_for_connections()) {
             if full.allows() {
                 tracing::warn!(
                     connections_max,
@@ -309,6 +309,7 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
+    let reserved = routes.admission.reserve_connection();
     let service = |principal| Service {
         principal,
         connection,
@@ -328,6 +329,7 @@ async fn serve(
             if stream.get_ref().1.alpn_protocol() == Some(b"h2") {
                 delay_redial.await;
             }
+            drop(reserved);
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
             serve_http(
                 Socket::new(stream, pacer, Arc::clone(&slot)),
@@ -343,6 +345,7 @@ async fn serve(
             if first == *b"PRI" {
                 delay_redial.await;
             }
+            drop(reserved);
             let principal = crate::tls::anonymous();
             serve_http(
                 Socket::new(stream, pacer, Arc::clone(&slot)),

@@ -125,8 +125,8 @@ mod tests {
         for (text, why) in [
             ("", "not a time"),
             ("1M", "minutes or months"),
-("1h30M", "minutes or months"),
-("1MB", "not a time"),
+            ("1h30M", "minutes or months"),
+            ("1MB", "not a time"),
             ("01:30:00", "not a time"),
             ("18446744073709551615", "not a time"),
             ("2 months", "differ in length"),

@@ -18,7 +18,9 @@ pub(crate) async fn read_aside<T: Send + 'static>(
     origin: Origin,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Refusal> {
-    let seat = ORIGIN.scope(origin, async move { admission.admit_read(Class::RangeReads, &user).await });
+    let seat = ORIGIN.scope(origin, async move {
+        admission.admit_read(Class::RangeReads, &user).await
+    });
     run_admitted(seat, work).await
 }
 

@@ -516,7 +516,10 @@ mod tests {
             let op = KvOp::Range(convert::range(&request).unwrap());
             class_of(space.publisher.version().state.kv(), &op)
         });
-        assert_eq!(classes, [Class::Lists, Class::RangeReads, Class::RangeReads]);
+        assert_eq!(
+            classes,
+            [Class::Lists, Class::RangeReads, Class::RangeReads]
+        );
     }
 
     #[test]

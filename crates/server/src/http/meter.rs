@@ -106,7 +106,8 @@ impl Meter {
             let mut upload = self.upload(body, &intake, kind, is_stream, is_grpc);
             let mut waiting = None;
             let turn = paced.await_turn(|cx| {
-                waiting.get_or_insert_with(|| (Instant::now(), self.footprint.count_waiting_call()));
+                waiting
+                    .get_or_insert_with(|| (Instant::now(), self.footprint.count_waiting_call()));
                 upload.count_early(cx)
             });
             if let Err(refusal) = turn.await {
