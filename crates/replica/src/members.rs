@@ -100,10 +100,12 @@ impl Replica {
         for probe in std::mem::take(&mut self.membership.probes) {
             let ChangeCall { origin, change, .. } = &probe.call;
             match self.lacks_disks(now, change, probe.index) {
-                // A silent voter may have returned during the probe.
-                None if origin.is_none() && self.change_by_policy(now).as_ref() != Some(change) => {
+                None => {
+                    // A policy's reason may have gone: a silent voter can return during the probe.
+                    if origin.is_some() || self.change_by_policy(now).as_ref() == Some(change) {
+                        self.begin_change(now, &probe.call, orders, out);
+                    }
                 }
-                None => self.begin_change(now, &probe.call, orders, out),
                 Some(_) if now < probe.deadline => self.membership.probes.push(probe),
                 Some(error) => {
                     self.membership.failed_probe = probe.index;

@@ -20,47 +20,59 @@ const OWN_BIT: u8 = 1 << 4;
 const RELAYED_BIT: u8 = 1 << 5;
 const OUTRUN_BIT: u8 = 1 << 6;
 
-/// Until when this server lags, a peer does, and a peer's peer does; and until when a flood outruns
-/// a follower of this server, and of a peer.
+/// Until when each observation holds.
 #[derive(Debug, Default)]
-pub(super) struct Lag(Mutex<[Option<Instant>; 5]>);
+struct Deadlines {
+    own_lag: Option<Instant>,
+    peer_lag: Option<Instant>,
+    /// The lag of a peer's peer.
+    relayed_lag: Option<Instant>,
+    /// A flood outruns a follower of this server.
+    own_outrun: Option<Instant>,
+    /// A flood outruns a follower of a peer.
+    peer_outrun: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Lag(Mutex<Deadlines>);
 
 impl Lag {
     pub(super) fn note_wait(&self, since: Instant, now: Instant) {
         let waited = now.saturating_duration_since(since);
         if waited >= WAIT_LONG {
-            lock(&self.0)[0] = Some(now + VALID_FOR);
+            lock(&self.0).own_lag = Some(now + VALID_FOR);
         }
     }
 
     /// At the leader: a flood [outruns](super::trailing) a follower.
     pub(super) fn note_outrun(&self, now: Instant) {
-        lock(&self.0)[3] = Some(now + OUTRUN_FOR / 2);
-    }
-
-    fn flags(&self, now: Instant) -> [bool; 5] {
-        lock(&self.0).map(|until| Some(now) < until)
+        lock(&self.0).own_outrun = Some(now + OUTRUN_FOR / 2);
     }
 
     pub(super) fn encode(&self, now: Instant) -> u8 {
-        let [own, peer, _, outrun, _] = self.flags(now).map(u8::from);
-        own * OWN_BIT + peer * RELAYED_BIT + outrun * OUTRUN_BIT
+        let until = lock(&self.0);
+        let bit = |deadline, bit| u8::from(Some(now) < deadline) * bit;
+        bit(until.own_lag, OWN_BIT)
+            | bit(until.peer_lag, RELAYED_BIT)
+            | bit(until.own_outrun, OUTRUN_BIT)
     }
 
     pub(super) fn note_report(&self, byte: u8, now: Instant) {
-        for (at, bit, time) in [
-            (1, OWN_BIT, VALID_FOR),
-            (2, RELAYED_BIT, VALID_FOR),
-            (4, OUTRUN_BIT, OUTRUN_FOR),
-        ] {
-            if byte & bit != 0 {
-                lock(&self.0)[at] = Some(now + time);
-            }
+        if byte & OWN_BIT != 0 {
+            lock(&self.0).peer_lag = Some(now + VALID_FOR);
+        }
+        if byte & RELAYED_BIT != 0 {
+            lock(&self.0).relayed_lag = Some(now + VALID_FOR);
+        }
+        if byte & OUTRUN_BIT != 0 {
+            lock(&self.0).peer_outrun = Some(now + OUTRUN_FOR);
         }
     }
 
     pub(super) fn is_anywhere(&self, now: Instant) -> bool {
-        self.flags(now).contains(&true)
+        let until = lock(&self.0);
+        let lag = until.own_lag.max(until.peer_lag).max(until.relayed_lag);
+        Some(now) < lag.max(until.own_outrun).max(until.peer_outrun)
     }
 }
 

@@ -85,10 +85,14 @@ struct Unparsed {
 }
 
 impl Unparsed {
-    /// Whether the next value, as far as it has arrived, takes long to parse.
-    fn is_long(&mut self) -> bool {
+    /// Drops the white space before the next value, which would count as part of its length.
+    fn skip_blanks(&mut self) {
         self.json
             .advance(self.json.len() - self.json.trim_ascii_start().len());
+    }
+
+    /// Whether the next value, as far as it has arrived, takes long to parse.
+    fn is_long(&mut self) -> bool {
         self.extent
             .scan(&self.json[..self.json.len().min(PACED_BYTES)]);
         self.extent.bytes >= PACED_BYTES
@@ -150,6 +154,7 @@ impl Values {
         convert: impl Fn(Json) -> T,
     ) -> Result<Option<T>, Trouble> {
         loop {
+            self.unparsed.skip_blanks();
             let is_long = self.unparsed.is_long();
             let mut take = || self.unparsed.take().map(|it| it.map(&convert));
             let value = match self.turns.as_mut().filter(|_| is_long) {
