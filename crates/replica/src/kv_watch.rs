@@ -305,6 +305,7 @@ impl<W: Clone> KvWatches<W> {
         let Some(key) = self.stream(stream).watches.get(&id).copied() else {
             return;
         };
+        self.stream(stream).note_cancel(key);
         self.remove(key);
         self.stream(stream).answer(KvNotice::Canceled {
             id,

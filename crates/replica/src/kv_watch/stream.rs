@@ -16,6 +16,15 @@ const FAVOURED_MAX: usize = 4;
 /// How many pieces they get before the others get one.
 const FAVOURED_PIECES: u32 = 256;
 
+/// Evidence that a stream's watches miss their deadlines, which the server is not told.
+#[derive(Debug, Default)]
+struct Impatience {
+    /// The newest watch that was cancelled while it waited. Older ones have longer deadlines.
+    newest_cancelled: Option<WatchKey>,
+    /// How many more watches are favoured newest first.
+    turns_left: usize,
+}
+
 /// # Invariants
 /// - The counts are those of the events in `queue`.
 /// - For a watch in `behind`, everything in `queue` is older than what it will catch up on.
@@ -32,6 +41,7 @@ pub(super) struct Stream<W> {
     favoured: Vec<WatchKey>,
     /// How many more scans `favoured` gets before the others have a turn.
     pieces_left: u32,
+    impatience: Impatience,
     id_next: i64,
     pub(super) queue: VecDeque<KvNotice>,
     pub(super) queued_bytes: usize,
@@ -51,6 +61,7 @@ impl<W> Stream<W> {
             turn: WatchKey(0),
             favoured: Vec::new(),
             pieces_left: 0,
+            impatience: Impatience::default(),
             id_next: 0,
             queue: VecDeque::new(),
             queued_bytes: 0,
@@ -98,22 +109,48 @@ impl<W> Stream<W> {
         keys
     }
 
-    /// Ends a piece. `busy` has the watches that got many events and are still behind, the oldest
-    /// first.
-    ///
-    /// Side by side, hundreds of such watches would all miss their deadlines. The newest have the
-    /// most time left.
-    pub(super) fn end_piece(&mut self, busy: &[WatchKey]) {
-        self.pieces_left = match self.favoured.is_empty() {
-            false => self.pieces_left - 1,
-            true if self.behind.len() >= CROWD => FAVOURED_PIECES,
-            true => 0,
-        };
-        self.favoured.clear();
-        if self.pieces_left > 0 {
-            let count = (self.behind.len() / BEHIND_PER_FAVOURED).clamp(1, FAVOURED_MAX);
-            self.favoured.extend(busy.iter().rev().take(count));
+    /// Call this before a watch that its client has cancelled is removed.
+    pub(super) fn note_cancel(&mut self, key: WatchKey) {
+        if self.behind.contains(&key) && !self.favoured.contains(&key) {
+            let Impatience {
+                newest_cancelled,
+                turns_left,
+            } = &mut self.impatience;
+            *newest_cancelled = (*newest_cancelled).max(Some(key));
+            // If the crowd is too large for its deadlines, more are cancelled before these end.
+            *turns_left = self.behind.len().max(*turns_left);
         }
+    }
+
+    /// Ends a piece. `busy` has the watches that got many events and are still behind, the oldest
+    /// first. Side by side, hundreds of such watches would all miss their deadlines.
+    pub(super) fn end_piece(&mut self, busy: &[WatchKey]) {
+        if self.favoured.is_empty() {
+            if self.behind.len() >= CROWD && !busy.is_empty() {
+                self.favoured = self.choose_favoured(busy);
+                self.pieces_left = FAVOURED_PIECES;
+            }
+            return;
+        }
+        self.pieces_left -= 1;
+        self.favoured
+            .retain(|key| self.pieces_left > 0 && busy.contains(key));
+    }
+
+    /// The oldest go first, so that none starves. But while watches miss their deadlines, the
+    /// newest do, since they have the most time left.
+    fn choose_favoured(&mut self, busy: &[WatchKey]) -> Vec<WatchKey> {
+        let count = (self.behind.len() / BEHIND_PER_FAVOURED).clamp(1, FAVOURED_MAX);
+        let Impatience {
+            newest_cancelled,
+            turns_left,
+        } = &mut self.impatience;
+        let has_patient = self.behind.first() < newest_cancelled.as_ref();
+        if *turns_left == 0 || has_patient {
+            return self.behind.iter().take(count).copied().collect();
+        }
+        *turns_left = turns_left.saturating_sub(count);
+        busy.iter().rev().take(count).copied().collect()
     }
 
     /// The bytes and number of the events in the queue.

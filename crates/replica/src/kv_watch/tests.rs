@@ -6,6 +6,7 @@ use quorate_coord::kv::{Blob, KeyRange, KeyValue, KvChange};
 
 use super::*;
 
+mod crowds;
 mod large_revisions;
 
 /// All changes so far, and the last compaction.
@@ -814,37 +815,4 @@ fn dispatching_to_one_of_100_000_watches_costs_what_one_costs() {
         assert_eq!(dispatch(&mut hub, &log).len(), 1);
         assert_eq!(hub.take(stream).notices.len(), 1);
     }
-}
-
-/// Lets watches of a key catch up with 5,000 revisions, of which every `step`th changes that
-/// key. Returns how many finish first, and after how many events.
-fn served_until_one_is_synced(watches: usize, step: usize) -> (usize, usize) {
-    let mut log = Log::new();
-    for at in 0..5_000 {
-        log.write(&[(if at % step == 0 { "a" } else { "b" }, Some("1"))]);
-    }
-    let (mut hub, stream) = hub(&log);
-    let from_start = KvWatchSpec {
-        start_revision: 1,
-        ..spec("a", "")
-    };
-    (0..watches).for_each(|_| hub.create(stream, &from_start, log.revision));
-    let mut sent = 0;
-    while hub.stats().behind == watches {
-        let caught = hub.take(stream).catch_up.unwrap().scan(&log);
-        sent += caught.found.values().map(Vec::len).sum::<usize>();
-        hub.settle(caught);
-    }
-    let synced = watches - hub.stats().behind;
-    drain(&mut hub, stream, &log);
-    assert_eq!(hub.stats().behind, 0);
-    (synced, sent)
-}
-
-#[test]
-fn busy_watches_of_a_stream_catch_up_a_few_at_a_time_and_quiet_ones_together() {
-    let (synced, sent) = served_until_one_is_synced(300, 1);
-    assert!(synced == 4 && sent < 45_000, "{synced} after {sent} events");
-    assert_eq!(served_until_one_is_synced(300, 100), (300, 300 * 50));
-    assert_eq!(served_until_one_is_synced(6, 1).0, 1);
 }

@@ -1,0 +1,77 @@
+//! The order in which many watches of one stream catch up.
+
+use super::*;
+
+fn from_start() -> KvWatchSpec {
+    KvWatchSpec {
+        start_revision: 1,
+        ..spec("a", "")
+    }
+}
+
+/// Watches of a key that are 5,000 revisions behind, of which every `step`th changes that key.
+fn crowd(watches: usize, step: usize) -> (Hub, KvStreamId, Log) {
+    let mut log = Log::new();
+    for at in 0..5_000 {
+        log.write(&[(if at % step == 0 { "a" } else { "b" }, Some("1"))]);
+    }
+    let (mut hub, stream) = hub(&log);
+    (0..watches).for_each(|_| hub.create(stream, &from_start(), log.revision));
+    (hub, stream, log)
+}
+
+/// Returns how many watches of a [`crowd`] finish first, and after how many events.
+fn served_until_one_is_synced(watches: usize, step: usize) -> (usize, usize) {
+    let (mut hub, stream, log) = crowd(watches, step);
+    let mut sent = 0;
+    while hub.stats().behind == watches {
+        let caught = hub.take(stream).catch_up.unwrap().scan(&log);
+        sent += caught.found.values().map(Vec::len).sum::<usize>();
+        hub.settle(caught);
+    }
+    let synced = watches - hub.stats().behind;
+    drain(&mut hub, stream, &log);
+    assert_eq!(hub.stats().behind, 0);
+    (synced, sent)
+}
+
+#[test]
+fn busy_watches_of_a_stream_catch_up_a_few_at_a_time_and_quiet_ones_together() {
+    let (synced, sent) = served_until_one_is_synced(300, 1);
+    assert!(synced == 4 && sent < 45_000, "{synced} after {sent} events");
+    assert_eq!(served_until_one_is_synced(300, 100), (300, 300 * 50));
+    assert_eq!(served_until_one_is_synced(6, 1).0, 1);
+}
+
+/// Six clients each start a new watch when theirs has caught up. Returns the ids in that order.
+fn finishing_order(cancelled: Option<i64>) -> Vec<i64> {
+    let (mut hub, stream, log) = crowd(6, 1);
+    if let Some(id) = cancelled {
+        hub.cancel(stream, id, log.revision);
+        hub.create(stream, &from_start(), log.revision);
+    }
+    let mut order = Vec::new();
+    while order.len() < 10 {
+        let caught = hub.take(stream).catch_up.unwrap().scan(&log);
+        for notice in hub.settle(caught) {
+            if let KvNotice::Events { id, revision, .. } = notice
+                && revision == log.revision
+            {
+                order.push(id);
+                hub.cancel(stream, id, log.revision);
+                hub.create(stream, &from_start(), log.revision);
+            }
+        }
+    }
+    order
+}
+
+#[test]
+fn new_watches_do_not_starve_older_ones() {
+    assert_eq!(finishing_order(None), Vec::from_iter(0..10));
+}
+
+#[test]
+fn after_a_missed_deadline_the_more_patient_go_first_and_then_the_newest_for_a_while() {
+    assert_eq!(finishing_order(Some(1)), [0, 7, 8, 9, 10, 11, 12, 2, 3, 4]);
+}
