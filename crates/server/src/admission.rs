@@ -68,8 +68,6 @@ pub(crate) const LARGE_BYTES: usize = 64 << 10;
 pub(crate) const COUNTED_BYTES: usize = 4 << 10;
 /// While memory is short, counted answers are refused once clients have this much left to read.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
-/// What a new connection takes once it has made a call.
-const CONNECTION_BYTES: usize = 60 << 10;
 
 pub(crate) static PROCESSORS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(1, |it| it.get()));
@@ -229,7 +227,6 @@ pub(crate) struct Admission {
     /// All connections' bytes in each [`Budget`].
     intake_bytes: [AtomicUsize; Budget::COUNT],
     renewal_bytes: Arc<AtomicUsize>,
-    silent_connection_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
     /// Long waits for the client port's pacer, which come before a call has a class.
     port_strain: Mutex<Strain>,
@@ -260,7 +257,6 @@ impl Admission {
             reserved_bytes: Arc::default(),
             intake_bytes: Default::default(),
             renewal_bytes: Arc::default(),
-            silent_connection_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
             port_strain: Mutex::default(),
             heaviest: Mutex::default(),
@@ -407,18 +403,12 @@ impl Admission {
         }
     }
 
-    /// Sets memory aside for a connection that has yet to allocate its buffers. Thousands of silent
-    /// ones can begin at once, faster than any could be closed.
-    pub(crate) fn reserve_connection(&self) -> Counted {
-        Counted::add(&self.silent_connection_bytes, CONNECTION_BYTES)
-    }
-
     pub(crate) fn lacks_memory(&self) -> bool {
         self.memory.pressure() >= Pressure::Exhausted
     }
 
     pub(crate) fn lacks_memory_for_connections(&self) -> bool {
-        let reserved = self.silent_connection_bytes.load(Ordering::Relaxed);
+        let reserved = self.footprints.reserved_bytes();
         self.lacks_memory() || self.memory.is_at_limit_with(reserved as u64)
     }
 
@@ -763,14 +753,17 @@ mod tests {
     }
 
     #[test]
-    fn silent_connections_fill_the_port_before_their_buffers_could_fill_the_memory() {
+    fn idle_connections_fill_the_port_before_their_calls_could_fill_the_memory() {
         let (admission, _) = start();
         admission.memory.note(600 << 20);
-        let accept =
-            || (!admission.lacks_memory_for_connections()).then(|| admission.reserve_connection());
-        let mut silent = Vec::from_iter(std::iter::from_fn(accept).take(16_384));
-        assert_eq!(silent.len(), 6_013);
-        silent.pop();
+        let open = || admission.footprints.open("127.0.0.1:1".parse().unwrap());
+        let accept = || (!admission.lacks_memory_for_connections()).then(open);
+        let accept_all = || std::iter::from_fn(accept).take(16_384);
+        // 352.3 MiB are free below 93 %: 92 KiB for each before its first call, and 32 KiB after.
+        assert_eq!(Vec::from_iter(accept_all()).len(), 3_922);
+        let mut used = Vec::from_iter(accept_all().inspect(|it| it.note_call()));
+        assert_eq!(used.len(), 11_275);
+        used.pop();
         assert!(accept().is_some() && !admission.lacks_memory());
     }
 

@@ -103,6 +103,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
     type Future = Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
+        self.footprint.note_call();
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
         let origin = Origin {
@@ -209,7 +210,7 @@ async fn accept_until(parts: ClientListener, left: oneshot::Receiver<()>) {
     let threads = tokio::runtime::Handle::current().metrics().num_workers();
     let pacers = Pacers {
         normal: Pacer::new(threads),
-        vital: Pacer::new(threads),
+        vital: Pacer::for_vital_calls(threads),
     };
     let _pacing = [&pacers.normal, &pacers.vital]
         .map(|it| AbortOnDropHandle::new(tokio::spawn(Arc::clone(it).run())));
@@ -309,7 +310,6 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
-    let reserved = routes.admission.reserve_connection();
     let service = |principal| Service {
         principal,
         connection,
@@ -329,7 +329,6 @@ async fn serve(
             if stream.get_ref().1.alpn_protocol() == Some(b"h2") {
                 delay_redial.await;
             }
-            drop(reserved);
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
             serve_http(
                 Socket::new(stream, pacer, Arc::clone(&slot)),
@@ -345,7 +344,6 @@ async fn serve(
             if first == *b"PRI" {
                 delay_redial.await;
             }
-            drop(reserved);
             let principal = crate::tls::anonymous();
             serve_http(
                 Socket::new(stream, pacer, Arc::clone(&slot)),

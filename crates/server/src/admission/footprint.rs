@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use futures_util::future::Either;
@@ -13,16 +13,19 @@ use quorate_heap::Account;
 use tokio_util::sync::CancellationToken;
 
 use super::eviction::{Usage, victims};
+use super::intake::ASSURED_BYTES;
 use super::memory::Memory;
 use super::registry::{Registration, Registry};
 use super::slow_streams::LAG_MAX;
 use super::unread::Unread;
-use super::{Budget, Counted};
+use super::{Budget, Counted, lock};
 use crate::metrics::{Metrics, resident_bytes};
 use crate::throttle::Throttle;
 
 /// Memory is checked whenever buffers have grown by this much, since a flood delays timers.
 const CHECK_BYTES: usize = 4 << 20;
+/// The buffers that a connection allocates up to its first call.
+const BUFFER_BYTES: usize = 60 << 10;
 
 tokio::task_local! {
     static CURRENT: Arc<Footprint>;
@@ -33,6 +36,7 @@ pub(crate) struct Footprints {
     memory: Arc<Memory>,
     open: Registry<Footprint>,
     unchecked_bytes: AtomicUsize,
+    reserved_bytes: Arc<AtomicUsize>,
     metrics: Arc<Metrics>,
     warnings: Throttle,
 }
@@ -43,6 +47,7 @@ impl Footprints {
             memory,
             open: Registry::default(),
             unchecked_bytes: AtomicUsize::new(0),
+            reserved_bytes: Arc::default(),
             metrics,
             warnings: Throttle::default(),
         })
@@ -54,12 +59,24 @@ impl Footprints {
             _registration: registration,
             address,
             account: Account::default(),
+            reserved_for_buffers: Mutex::new(Some(self.reserve(BUFFER_BYTES))),
+            _reserved_for_requests: self.reserve(ASSURED_BYTES),
             calls: Arc::default(),
             waiting_calls: Arc::default(),
             unread: Unread::default(),
             intake_bytes: Default::default(),
             evicted: CancellationToken::new(),
         })
+    }
+
+    fn reserve(&self, bytes: usize) -> Counted {
+        Counted::add(&self.reserved_bytes, bytes)
+    }
+
+    /// What the open connections may still take without being refused. Thousands of idle ones can
+    /// begin at once, faster than any could be closed.
+    pub(super) fn reserved_bytes(&self) -> usize {
+        self.reserved_bytes.load(Relaxed)
     }
 
     pub(super) fn update_metric(&self) {
@@ -114,6 +131,8 @@ pub(crate) struct Footprint {
     _registration: Registration<Self>,
     address: SocketAddr,
     account: Account,
+    reserved_for_buffers: Mutex<Option<Counted>>,
+    _reserved_for_requests: Counted,
     calls: Arc<AtomicUsize>,
     /// New calls that wait for their turn at the port.
     waiting_calls: Arc<AtomicUsize>,
@@ -139,6 +158,11 @@ impl Footprint {
             (self.all).note_growth(self.account.bytes().saturating_sub(before));
             polled
         })
+    }
+
+    /// By its first call a connection has allocated its buffers, so they count as memory in use.
+    pub(crate) fn note_call(&self) {
+        lock(&self.reserved_for_buffers).take();
     }
 
     pub(crate) fn count_call(&self) -> Counted {

@@ -17,7 +17,7 @@ pub(crate) const DECODED_COPIES: u64 = 12;
 /// A request below this size counts as part of its call.
 pub(crate) const SMALL_BYTES: usize = 2 << 10;
 /// A connection may hold this much even if the budget has shrunk below what others hold.
-const ASSURED_BYTES: usize = 32 << 10;
+pub(super) const ASSURED_BYTES: usize = 32 << 10;
 /// The same for open streams, of which an ordinary client has several.
 const ASSURED_STREAM_BYTES: usize = 128 << 10;
 /// What a keep-alive takes until it is answered.

@@ -317,7 +317,7 @@ fn excluded(exclusion: &coord::Exclusion, now: ClusterTime) -> String {
         coord::Exclusion::Outranked { by } => format!("the holder won: {}", criterion(*by)),
         coord::Exclusion::HolderStays { by } => {
             format!(
-                "it would win an election now ({}), but that is too small a gain, or too soon, to move the leadership",
+                "it would win an election now ({}), but that is too small a gain, or too soon, to move the leadership, or the cluster is degraded",
                 criterion(*by)
             )
         }

@@ -5,7 +5,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, Response};
@@ -25,8 +25,6 @@ use crate::{access, etcd};
 
 /// What an open stream of keep-alives takes.
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
-/// About what a vital call takes to begin. Much of that is in other tasks, so it is not measured.
-const VITAL_CALL_TIME: Duration = Duration::from_micros(100);
 /// What a transaction's comparison or operation takes until it is answered.
 const ENTRY_BYTES: usize = 600;
 /// Small pieces of streams are never refused while their connection has less than this to send.
@@ -121,8 +119,7 @@ impl Meter {
         let request = Request::from_parts(head, body);
         if kind.is_vital() {
             // Only the start of the call is paced, so keep-alives on an open stream never wait.
-            paced.in_turn(|| ()).await;
-            paced.charge(VITAL_CALL_TIME);
+            paced.begin_vital_call().await;
             let response = handler(request).await;
             return match intake.check() {
                 Ok(()) if is_stream || kind == Kind::KeepAlive => {

@@ -4,7 +4,7 @@
 //! other work gets one time slice in each turn of the event loop. What does not fit waits, ordered
 //! by the time that its connection has used (start-time fair queuing).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
@@ -24,6 +24,8 @@ const BATCH: usize = 48;
 const ADVANCE_US: u64 = 10;
 /// A longer poll may have been preempted, which is not its lane's fault.
 const CHARGE_US_MAX: u64 = 1_000;
+/// About what a vital call takes to begin. Much of that is in other tasks, so it is not measured.
+const VITAL_CALL_US: u64 = 100;
 
 /// How many tasks may be ready when more work is started, and how long that waits for them.
 const READY_MAX: usize = 16;
@@ -46,7 +48,8 @@ type Ticket = (u64, u64);
 const NOT_URGENT: u64 = 1 << 62;
 
 /// # Invariants
-/// - `lanes` has each lane with a waiting task once, under a time no later than its `next_start`.
+/// - `lanes` has each lane with a waiting task, under a time no later than its `next_start`.
+/// - `arrivals`, if kept, has exactly the tickets of `waiting`, with their two parts swapped.
 #[derive(Default)]
 struct Queue {
     virtual_now: u64,
@@ -54,6 +57,8 @@ struct Queue {
     serial: u64,
     lanes: BTreeMap<(u64, u64), Arc<AtomicU64>>,
     waiting: BTreeMap<Ticket, Waker>,
+    /// Only kept for vital calls.
+    arrivals: Option<BTreeSet<(u64, u64)>>,
 }
 
 impl Queue {
@@ -72,6 +77,22 @@ impl Queue {
             (self.lanes).insert((self.virtual_now, lane.id), Arc::clone(&lane.next_start));
         }
         self.waiting.insert(ticket, waker);
+        if let Some(arrivals) = &mut self.arrivals {
+            arrivals.insert((ticket.1, ticket.0));
+        }
+    }
+
+    fn remove(&mut self, ticket: Ticket) -> Option<Waker> {
+        if let Some(arrivals) = &mut self.arrivals {
+            arrivals.remove(&(ticket.1, ticket.0));
+        }
+        self.waiting.remove(&ticket)
+    }
+
+    /// The task that has waited longest, in whichever lane.
+    fn pop_oldest(&mut self) -> Option<Waker> {
+        let &(arrival, lane) = self.arrivals.as_ref()?.first()?;
+        self.remove((lane, arrival))
     }
 
     /// The oldest task of the lane that has used the least time, and that time.
@@ -80,7 +101,7 @@ impl Queue {
             let ((start, lane), next_start) = self.lanes.pop_first()?;
             let mut waker = None;
             if next_start.load(Relaxed) <= start {
-                waker = self.first_of(lane).and_then(|it| self.waiting.remove(&it));
+                waker = self.first_of(lane).and_then(|it| self.remove(it));
                 next_start.fetch_add(ADVANCE_US, Relaxed);
             }
             if self.first_of(lane).is_some() {
@@ -106,6 +127,8 @@ pub(super) struct Pacers {
 /// one that is never polled again delays nobody.
 pub(super) struct Pacer {
     threads: usize,
+    /// How many tasks a turn wakes in the order of their lanes, and at most as many by age.
+    batch_size: usize,
     spent_us: AtomicU64,
     is_congested: AtomicBool,
     queue: Mutex<Queue>,
@@ -114,11 +137,27 @@ pub(super) struct Pacer {
 
 impl Pacer {
     pub(super) fn new(threads: usize) -> Arc<Self> {
+        Self::with_queue(threads, BATCH, Queue::default())
+    }
+
+    /// Gives half of the turns to the lanes, and half to the oldest calls. Lanes alone would starve
+    /// a client that renews many leases on one connection, beside a flood on many connections. Age
+    /// alone would put a probe behind every call of a flood on one connection.
+    pub(super) fn for_vital_calls(threads: usize) -> Arc<Self> {
+        let queue = Queue {
+            arrivals: Some(BTreeSet::new()),
+            ..Queue::default()
+        };
+        Self::with_queue(threads, (SLICE_US / VITAL_CALL_US / 2) as usize, queue)
+    }
+
+    fn with_queue(threads: usize, thread_batch_size: usize, queue: Queue) -> Arc<Self> {
         Arc::new(Self {
             threads,
+            batch_size: thread_batch_size * threads,
             spent_us: AtomicU64::new(0),
             is_congested: AtomicBool::new(false),
-            queue: Mutex::default(),
+            queue: Mutex::new(queue),
             congestion: Notify::new(),
         })
     }
@@ -159,12 +198,14 @@ impl Pacer {
     fn next_batch(&self) -> Vec<Waker> {
         let mut queue = self.lock();
         let next = std::iter::from_fn(|| queue.pop());
-        let batch = Vec::from_iter(next.take(BATCH * self.threads));
+        let batch = Vec::from_iter(next.take(self.batch_size));
         match batch.first() {
             Some(&(start, _)) => queue.virtual_now = queue.virtual_now.max(start),
             None => self.is_congested.store(false, Relaxed),
         }
-        batch.into_iter().map(|(_, waker)| waker).collect()
+        let oldest = std::iter::from_fn(|| queue.pop_oldest()).take(self.batch_size);
+        let by_lane = batch.into_iter().map(|(_, waker)| waker);
+        by_lane.chain(oldest).collect()
     }
 
     pub(super) fn lane(self: &Arc<Self>) -> Arc<Lane> {
@@ -307,6 +348,13 @@ impl Paced {
         self.timed(work)
     }
 
+    /// Waits for the turn of a new vital call. All count the same, so their lanes simply alternate,
+    /// and a call that is served by age leaves its lane no debt.
+    pub(super) async fn begin_vital_call(&mut self) {
+        poll_fn(|cx| self.poll_turn(cx)).await;
+        self.lane.pacer.spent_us.fetch_add(VITAL_CALL_US, Relaxed);
+    }
+
     /// Polls `work` only in this task's turns.
     pub(super) fn run<F: Future + Send + 'static>(self, work: F) -> Running<F> {
         Running {
@@ -409,6 +457,40 @@ pub(crate) mod tests {
             assert_eq!(flood.join_all().await.into_iter().max(), Some(200));
         });
         flooding.await.unwrap();
+    }
+
+    /// How many calls of an endless flood begin before the last of another client's.
+    async fn flood_calls_ahead(connections: usize, each_under_way: usize, calls: usize) -> u64 {
+        let (pacer, done) = (Pacer::for_vital_calls(1), Arc::<AtomicU64>::default());
+        let mut flood = JoinSet::new();
+        flood.spawn(Arc::clone(&pacer).run());
+        let lanes = (0..connections).flat_map(|_| vec![pacer.lane(); each_under_way]);
+        for lane in lanes {
+            let done = Arc::clone(&done);
+            flood.spawn(async move {
+                loop {
+                    Paced::new(Arc::clone(&lane)).begin_vital_call().await;
+                    done.fetch_add(1, Relaxed);
+                }
+            });
+        }
+        while done.load(Relaxed) < 2 * (connections * each_under_way) as u64 {
+            tokio::task::yield_now().await;
+        }
+        let (before, lanes) = (done.load(Relaxed), vec![pacer.lane(); calls]);
+        let begin = async |lane| Paced::new(lane).begin_vital_call().await;
+        let client = JoinSet::from_iter(lanes.into_iter().map(begin));
+        client.join_all().await;
+        done.load(Relaxed) - before
+    }
+
+    #[tokio::test]
+    async fn vital_calls_pass_a_flood_on_many_connections_and_a_flood_on_one() {
+        // By lanes alone it would be 200 rounds of 500, and by age alone 10,000.
+        let ahead = flood_calls_ahead(500, 1, 200).await;
+        assert!(ahead < 2_000, "{ahead}");
+        let ahead = flood_calls_ahead(1, 10_000, 1).await;
+        assert!(ahead < 200, "{ahead}");
     }
 
     #[test]

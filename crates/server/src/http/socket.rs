@@ -7,7 +7,9 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::Sleep;
 
+use super::FIRST_BYTE_TIMEOUT;
 use super::pacer::{Paced, Pacer};
 use super::slots::Slot;
 
@@ -24,6 +26,8 @@ const FREE_BYTES: usize = 16 << 10;
 /// A connection is quiet if it takes this long to use up its allowance of bytes. It then skips the
 /// pacer's queue, where its keep-alives could wait behind all other connections.
 const QUIET_TIME: Duration = Duration::from_millis(250);
+/// The length of HTTP/2's preface. hyper starts no timeout while this may be what arrives.
+const PREFACE_BYTES: usize = 24;
 
 struct Direction {
     paced: Paced,
@@ -64,6 +68,8 @@ pub(super) struct Socket<S> {
     writing: Direction,
     /// Since when the connection has read without a break.
     reads_since: Option<Instant>,
+    /// How many bytes are missing to the length of a preface, and the deadline for them.
+    opening: Option<(usize, Pin<Box<Sleep>>)>,
     /// The socket owns its slot, because a WebSocket outlives its HTTP connection.
     _slot: Arc<Slot>,
 }
@@ -75,8 +81,21 @@ impl<S> Socket<S> {
             reading: Direction::new(pacer),
             writing: Direction::new(pacer),
             reads_since: None,
+            opening: Some((
+                PREFACE_BYTES,
+                Box::pin(tokio::time::sleep(FIRST_BYTE_TIMEOUT)),
+            )),
             _slot: slot,
         }
+    }
+
+    /// Waits for more bytes, and fails if the connection has taken too long to open.
+    fn poll_opening_timeout(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Some((_, deadline)) = &mut self.opening else {
+            return Poll::Pending;
+        };
+        let expired = deadline.as_mut().poll(cx);
+        expired.map(|()| Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
@@ -95,8 +114,17 @@ impl<S: AsyncRead + Unpin> AsyncRead for Socket<S> {
         }
         ready!(self.reading.poll_ready(cx));
         let before = buffer.filled().len();
-        ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
+        if Pin::new(&mut self.stream)
+            .poll_read(cx, buffer)?
+            .is_pending()
+        {
+            return self.poll_opening_timeout(cx);
+        }
         let read = buffer.filled().len() - before;
+        self.opening.take_if(|(missing, _)| {
+            *missing = missing.saturating_sub(read);
+            *missing == 0
+        });
         self.reading.left = self.reading.left.saturating_sub(read);
         self.reads_since = since.or_else(|| (read >= FULL_READ_BYTES).then(Instant::now));
         Poll::Ready(Ok(()))

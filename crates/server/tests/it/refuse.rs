@@ -59,7 +59,7 @@ async fn garbage_on_both_ports_is_closed_counted_and_harmless() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ping_timeout_counts_as_a_closure_but_an_idle_http_1_connection_does_not() {
+async fn silent_connections_are_closed_and_only_a_ping_timeout_counts_as_a_limit() {
     let cluster = Cluster::start(1).await;
     let server = cluster.server(cluster.leader().await);
     let stay_silent_after = async |opening: &[u8]| {
@@ -68,6 +68,7 @@ async fn a_ping_timeout_counts_as_a_closure_but_an_idle_http_1_connection_does_n
         stream.read_to_end(&mut Vec::new()).await.unwrap();
     };
     tokio::join!(
+        stay_silent_after(b"P"),
         stay_silent_after(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"),
         stay_silent_after(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"),
     );
