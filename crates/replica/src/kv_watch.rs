@@ -32,11 +32,13 @@ pub use notice::{
     KvEvent, KvNotice, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatchStats, NO_WATCH_ID,
 };
 use piece::{Piece, Reader};
-use stream::Stream;
+use stream::{Stream, Unfinished};
 
 /// The old events that each watch gets in one piece. Streams do not share them, and keep them until
 /// their client reads.
 const CATCH_UP_BYTES: usize = 128 << 10;
+/// A watch that begins at most this far in the past catches up before the others of its stream.
+const RECENT_REVISIONS: u64 = 1_024;
 /// The notices that a stream may queue for each watch, however little memory is left.
 const ASSURED_NOTICES: usize = 4;
 
@@ -268,6 +270,9 @@ impl<W: Clone> KvWatches<W> {
             self.index.insert(&keys, key);
         } else {
             into.behind.insert(key);
+            if next_revision + RECENT_REVISIONS > newest {
+                into.recent.insert(key);
+            }
             self.behind += 1;
         }
         let watch = Watch {
@@ -321,7 +326,7 @@ impl<W: Clone> KvWatches<W> {
         if watch.synced {
             self.index.remove(&watch.keys, key);
         } else {
-            stream.behind.remove(&key);
+            stream.remove_behind(key);
             self.behind -= 1;
         }
     }
@@ -563,7 +568,8 @@ impl<W: Clone> KvWatches<W> {
             compacted,
             found,
         } = caught;
-        let (mut notices, mut busy, begun) = (Vec::new(), Vec::new(), self.begun());
+        let (mut notices, mut unfinished, begun) =
+            (Vec::new(), Unfinished::default(), self.begun());
         for (key, events) in found {
             // Cancelled in the meantime; the queue has the answer to that.
             let Some(watch) = self.watches.get_mut(&key) else {
@@ -592,12 +598,14 @@ impl<W: Clone> KvWatches<W> {
                 watch.synced = true;
                 self.index.insert(&watch.keys, key);
                 self.behind -= 1;
-                self.stream(stream).behind.remove(&key);
+                self.stream(stream).remove_behind(key);
             } else if is_busy {
-                busy.push(key);
+                unfinished.busy.push(key);
+            } else if revisions == 0 {
+                unfinished.unreached.push(key);
             }
         }
-        self.stream(stream).end_piece(&busy);
+        self.stream(stream).end_piece(&unfinished);
         self.answer_progress(stream);
         notices
     }

@@ -13,7 +13,9 @@ const CROWD: usize = 4;
 const BEHIND_PER_FAVOURED: usize = 64;
 /// Favoured watches share the reading and encoding, but each finishes later.
 const FAVOURED_MAX: usize = 4;
-/// How many pieces they get before the others get one.
+/// How many recent watches are favoured together.
+const RECENT_MAX: usize = 512;
+/// How many pieces favoured watches get before the others get one.
 const FAVOURED_PIECES: u32 = 256;
 
 /// Evidence that a stream's watches miss their deadlines, which the server is not told.
@@ -23,6 +25,21 @@ struct Impatience {
     newest_cancelled: Option<WatchKey>,
     /// How many more watches are favoured newest first.
     turns_left: usize,
+}
+
+/// The watches of a piece that are still behind and have much to do, each list oldest first.
+#[derive(Default)]
+pub(super) struct Unfinished {
+    /// They got many events.
+    pub(super) busy: Vec<WatchKey>,
+    /// The piece ended before their next revision, because another watch is further behind.
+    pub(super) unreached: Vec<WatchKey>,
+}
+
+impl Unfinished {
+    fn contains(&self, key: &WatchKey) -> bool {
+        self.busy.binary_search(key).is_ok() || self.unreached.binary_search(key).is_ok()
+    }
 }
 
 /// # Invariants
@@ -35,6 +52,8 @@ pub(super) struct Stream<W> {
     pub(super) awake: bool,
     pub(super) watches: BTreeMap<i64, WatchKey>,
     pub(super) behind: BTreeSet<WatchKey>,
+    /// Those of `behind` that began only a little in the past, as a lock's waiter does.
+    pub(super) recent: BTreeSet<WatchKey>,
     /// The last watch that had its turn to catch up.
     turn: WatchKey,
     /// The watches that catch up while the others wait.
@@ -58,6 +77,7 @@ impl<W> Stream<W> {
             awake: false,
             watches: BTreeMap::new(),
             behind: BTreeSet::new(),
+            recent: BTreeSet::new(),
             turn: WatchKey(0),
             favoured: Vec::new(),
             pieces_left: 0,
@@ -93,7 +113,7 @@ impl<W> Stream<W> {
     pub(super) fn next_behind(&mut self, most: usize) -> Vec<WatchKey> {
         self.favoured.retain(|key| self.behind.contains(key));
         if !self.favoured.is_empty() {
-            return self.favoured.clone();
+            return self.favoured.iter().take(most).copied().collect();
         }
         let after = (Bound::Excluded(self.turn), Bound::Unbounded);
         let keys: Vec<_> = self
@@ -109,6 +129,11 @@ impl<W> Stream<W> {
         keys
     }
 
+    pub(super) fn remove_behind(&mut self, key: WatchKey) {
+        self.behind.remove(&key);
+        self.recent.remove(&key);
+    }
+
     /// Call this before a watch that its client has cancelled is removed.
     pub(super) fn note_cancel(&mut self, key: WatchKey) {
         if self.behind.contains(&key) && !self.favoured.contains(&key) {
@@ -122,31 +147,41 @@ impl<W> Stream<W> {
         }
     }
 
-    /// Ends a piece. `busy` has the watches that got many events and are still behind, the oldest
-    /// first. Side by side, hundreds of such watches would all miss their deadlines.
-    pub(super) fn end_piece(&mut self, busy: &[WatchKey]) {
+    /// Ends a piece, and decides which watches the next one is for.
+    pub(super) fn end_piece(&mut self, unfinished: &Unfinished) {
         if self.favoured.is_empty() {
-            if self.behind.len() >= CROWD && !busy.is_empty() {
-                self.favoured = self.choose_favoured(busy);
-                self.pieces_left = FAVOURED_PIECES;
-            }
-            return;
+            self.favoured = self.choose_favoured(unfinished);
+            self.pieces_left = FAVOURED_PIECES;
+        } else {
+            self.pieces_left -= 1;
+            (self.favoured).retain(|key| self.pieces_left > 0 && unfinished.contains(key));
         }
-        self.pieces_left -= 1;
-        self.favoured
-            .retain(|key| self.pieces_left > 0 && busy.contains(key));
     }
 
-    /// The oldest go first, so that none starves. But while watches miss their deadlines, the
-    /// newest do, since they have the most time left.
-    fn choose_favoured(&mut self, busy: &[WatchKey]) -> Vec<WatchKey> {
-        let count = (self.behind.len() / BEHIND_PER_FAVOURED).clamp(1, FAVOURED_MAX);
+    /// Recent watches go first, since they need little. The others take turns if they are busy:
+    /// side by side, hundreds would all miss their deadlines. The oldest go first, so that none
+    /// starves. But while watches miss their deadlines, the newest do, which have most time left.
+    fn choose_favoured(&mut self, Unfinished { busy, unreached }: &Unfinished) -> Vec<WatchKey> {
+        if self.behind.len() < CROWD || (busy.is_empty() && unreached.is_empty()) {
+            return Vec::new();
+        }
+        if (1..self.behind.len()).contains(&self.recent.len()) {
+            // Each is favoured once, since it may turn out to have much to do.
+            let recent = std::iter::from_fn(|| self.recent.pop_first());
+            return recent.take(RECENT_MAX).collect();
+        }
+        let count = self.behind.len() / BEHIND_PER_FAVOURED;
+        let count = if busy.is_empty() {
+            1
+        } else {
+            count.clamp(1, FAVOURED_MAX)
+        };
         let Impatience {
             newest_cancelled,
             turns_left,
         } = &mut self.impatience;
         let has_patient = self.behind.first() < newest_cancelled.as_ref();
-        if *turns_left == 0 || has_patient {
+        if *turns_left == 0 || has_patient || busy.is_empty() {
             return self.behind.iter().take(count).copied().collect();
         }
         *turns_left = turns_left.saturating_sub(count);

@@ -75,3 +75,31 @@ fn new_watches_do_not_starve_older_ones() {
 fn after_a_missed_deadline_the_more_patient_go_first_and_then_the_newest_for_a_while() {
     assert_eq!(finishing_order(Some(1)), [0, 7, 8, 9, 10, 11, 12, 2, 3, 4]);
 }
+
+/// The pieces that a watch from `start_revision` needs among 200 that replay again and again.
+fn pieces_among_replays(start_revision: i64, step: usize) -> usize {
+    let (mut hub, stream, log) = crowd(200, step);
+    let mut spec = from_start();
+    (spec.id, spec.start_revision) = (-7, start_revision);
+    hub.create(stream, &spec, log.revision);
+    for pieces in 1..2_000 {
+        let caught = hub.take(stream).catch_up.unwrap().scan(&log);
+        hub.settle(caught);
+        let key = hub.streams[&stream].watches[&-7];
+        if hub.watches[&key].synced {
+            return pieces;
+        }
+        if hub.stats().behind <= 200 {
+            hub.create(stream, &from_start(), log.revision);
+        }
+    }
+    panic!("the watch starves");
+}
+
+#[test]
+fn replays_starve_no_watch_that_is_less_behind_and_a_recent_one_goes_first() {
+    for step in [1, 100] {
+        assert_eq!(pieces_among_replays(4_990, step), 2);
+        assert!(pieces_among_replays(3_000, step) < 500);
+    }
+}
