@@ -758,12 +758,10 @@ mod tests {
         admission.memory.note(600 << 20);
         let open = || admission.footprints.open("127.0.0.1:1".parse().unwrap());
         let accept = || (!admission.lacks_memory_for_connections()).then(open);
-        let accept_all = || std::iter::from_fn(accept).take(16_384);
-        // 352.3 MiB are free below 93 %: 92 KiB for each before its first call, and 32 KiB after.
-        assert_eq!(Vec::from_iter(accept_all()).len(), 3_922);
-        let mut used = Vec::from_iter(accept_all().inspect(|it| it.note_call()));
-        assert_eq!(used.len(), 11_275);
-        used.pop();
+        // 352.3 MiB are free below 93 %, and each counts 60 KiB until its first call.
+        let idle = Vec::from_iter(std::iter::from_fn(accept).take(16_384));
+        assert_eq!(idle.len(), 6_013);
+        idle[0].note_call();
         assert!(accept().is_some() && !admission.lacks_memory());
     }
 

@@ -325,7 +325,7 @@ async fn serve(
     match tls {
         Some(tls) => {
             let handshake = Paced::new(pacer.lane()).run(tls.accept(stream));
-            let stream = timeout(FIRST_BYTE_TIMEOUT, handshake).await??;
+            let stream = timeout(FIRST_BYTE_TIMEOUT, slot.during_handshake(handshake)).await??;
             if stream.get_ref().1.alpn_protocol() == Some(b"h2") {
                 delay_redial.await;
             }

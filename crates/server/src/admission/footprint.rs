@@ -13,7 +13,6 @@ use quorate_heap::Account;
 use tokio_util::sync::CancellationToken;
 
 use super::eviction::{Usage, victims};
-use super::intake::ASSURED_BYTES;
 use super::memory::Memory;
 use super::registry::{Registration, Registry};
 use super::slow_streams::LAG_MAX;
@@ -59,8 +58,10 @@ impl Footprints {
             _registration: registration,
             address,
             account: Account::default(),
-            reserved_for_buffers: Mutex::new(Some(self.reserve(BUFFER_BYTES))),
-            _reserved_for_requests: self.reserve(ASSURED_BYTES),
+            reserved_for_buffers: Mutex::new(Some(Counted::add(
+                &self.reserved_bytes,
+                BUFFER_BYTES,
+            ))),
             calls: Arc::default(),
             waiting_calls: Arc::default(),
             unread: Unread::default(),
@@ -69,12 +70,8 @@ impl Footprints {
         })
     }
 
-    fn reserve(&self, bytes: usize) -> Counted {
-        Counted::add(&self.reserved_bytes, bytes)
-    }
-
-    /// What the open connections may still take without being refused. Thousands of idle ones can
-    /// begin at once, faster than any could be closed.
+    /// The buffers of connections that have yet to make a call. Thousands can begin at once, faster
+    /// than any could be closed.
     pub(super) fn reserved_bytes(&self) -> usize {
         self.reserved_bytes.load(Relaxed)
     }
@@ -132,7 +129,6 @@ pub(crate) struct Footprint {
     address: SocketAddr,
     account: Account,
     reserved_for_buffers: Mutex<Option<Counted>>,
-    _reserved_for_requests: Counted,
     calls: Arc<AtomicUsize>,
     /// New calls that wait for their turn at the port.
     waiting_calls: Arc<AtomicUsize>,

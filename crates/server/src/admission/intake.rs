@@ -17,8 +17,10 @@ pub(crate) const DECODED_COPIES: u64 = 12;
 /// A request below this size counts as part of its call.
 pub(crate) const SMALL_BYTES: usize = 2 << 10;
 /// A connection may hold this much even if the budget has shrunk below what others hold.
-pub(super) const ASSURED_BYTES: usize = 32 << 10;
-/// The same for open streams, of which an ordinary client has several.
+const ASSURED_BYTES: usize = 32 << 10;
+/// Larger calls lose that assurance when memory is exhausted.
+const SMALL_CALL_BYTES: usize = 12 << 10;
+/// The assurance for open streams, of which an ordinary client has several.
 const ASSURED_STREAM_BYTES: usize = 128 << 10;
 /// What a keep-alive takes until it is answered.
 const RENEWAL_BYTES: usize = 1 << 10;
@@ -120,6 +122,8 @@ impl Intake {
         let own = self.connection_bytes.load(Relaxed);
         let assured_bytes = match self.budget {
             Budget::Streams => ASSURED_STREAM_BYTES,
+            // Thousands of connections may use their assurance at once.
+            Budget::Other if self.bytes > SMALL_CALL_BYTES && self.admission.lacks_memory() => 0,
             _ => ASSURED_BYTES,
         };
         match more == 0 || own <= assured_bytes || self.admission.is_within_share(self.budget, own)
@@ -204,7 +208,7 @@ mod tests {
         assert_eq!(floods.iter().flatten().count(), 255);
         assert_eq!(fill(100 << 10).len(), 5);
         admission.memory.note(900 << 20);
-        assert_eq!(fill(8 << 10).len(), 4);
+        assert_eq!((fill(8 << 10).len(), fill(16 << 10).len()), (4, 0));
         drop(floods);
         assert_eq!(fill(1 << 20).len(), 16);
     }

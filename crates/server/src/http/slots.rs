@@ -16,11 +16,15 @@ use tokio_util::sync::CancellationToken;
 const RECENT: usize = 256;
 /// The least time that a connection gets for its first vital call.
 const GRACE: Duration = Duration::from_millis(150);
+/// The time for a TLS handshake before that. Evicted clients reconnect at once, so with less their
+/// handshakes would take all processors, and none would finish.
+const HANDSHAKE_GRACE: Duration = Duration::from_millis(500);
 
 pub(super) struct Slots {
     free: Arc<Semaphore>,
     open: Gauge,
-    /// Connections without a vital call, by serial number: when each was accepted, and its end.
+    /// Connections without a vital call, by serial number: when the grace of each ends, and the
+    /// token that closes it.
     evictable: Mutex<BTreeMap<u64, (Instant, CancellationToken)>>,
 }
 
@@ -45,13 +49,15 @@ impl Slots {
     /// Closes one connection, unless all have made vital calls. Returns whether it did.
     pub(super) async fn evict(&self) -> bool {
         loop {
-            let recent = |(serial, (since, _)): (&u64, &(Instant, _))| (*serial, *since);
+            let recent = |(serial, (end, _)): (&u64, &(Instant, _))| (*end, *serial);
             let victim = self.lock().iter().rev().take(RECENT).map(recent).min();
-            let Some((serial, since)) = victim else {
+            let Some((grace_end, serial)) = victim else {
                 return false;
             };
-            if since.elapsed() < GRACE {
-                sleep_until(since + GRACE).await;
+            if Instant::now() < grace_end {
+                // A handshake that ends meanwhile moves the end of its grace.
+                sleep_until(grace_end.min(Instant::now() + GRACE)).await;
+                continue;
             }
             if let Some((_, evicted)) = self.lock().remove(&serial) {
                 evicted.cancel();
@@ -67,7 +73,7 @@ impl Slots {
         evicted: CancellationToken,
     ) -> Arc<Slot> {
         let permit = Arc::clone(&self.free).acquire_owned().await;
-        (self.lock()).insert(serial, (Instant::now(), evicted));
+        (self.lock()).insert(serial, (Instant::now() + GRACE, evicted));
         self.open.increment(1.0);
         Arc::new(Slot {
             slots: Arc::clone(self),
@@ -84,6 +90,20 @@ pub(super) struct Slot {
 }
 
 impl Slot {
+    /// Gives the connection time for a TLS handshake, and starts its grace anew after that.
+    pub(super) async fn during_handshake<T>(&self, handshake: impl Future<Output = T>) -> T {
+        self.set_grace(HANDSHAKE_GRACE);
+        let done = handshake.await;
+        self.set_grace(GRACE);
+        done
+    }
+
+    fn set_grace(&self, time: Duration) {
+        if let Some((grace_end, _)) = self.slots.lock().get_mut(&self.serial) {
+            *grace_end = Instant::now() + time;
+        }
+    }
+
     /// Exempts the connection from eviction.
     pub(super) fn protect(&self) {
         self.slots.lock().remove(&self.serial);
@@ -118,5 +138,17 @@ mod tests {
         assert_eq!(Vec::from_iter(evicted.map(|it| it.1.serial)), [9]);
         open.iter().for_each(|it| it.1.protect());
         assert!(!slots.evict().await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_grace_begins_after_the_handshake_unless_that_takes_too_long() {
+        for (handshake_ms, evicted_at_ms) in [(10, 160), (400, 550), (9_000, 500)] {
+            let (slots, began) = (Slots::new(1, Gauge::noop()), Instant::now());
+            let slot = slots.take(0, CancellationToken::new()).await;
+            let handshake = tokio::time::sleep(Duration::from_millis(handshake_ms));
+            let eviction = async { (slots.evict().await, began.elapsed().as_millis()) };
+            let ((), evicted) = tokio::join!(slot.during_handshake(handshake), eviction);
+            assert_eq!(evicted, (true, evicted_at_ms));
+        }
     }
 }
