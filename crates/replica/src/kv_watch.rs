@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use quorate_coord::kv::{Blob, KeyRange, KeyValue, KvChange, KvStore};
 
+mod behind;
 mod catch_up;
 mod index;
 mod long;
@@ -32,13 +33,11 @@ pub use notice::{
     KvEvent, KvNotice, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatchStats, NO_WATCH_ID,
 };
 use piece::{Piece, Reader};
-use stream::{Stream, Unfinished};
+use stream::Stream;
 
 /// The old events that each watch gets in one piece. Streams do not share them, and keep them until
 /// their client reads.
 const CATCH_UP_BYTES: usize = 128 << 10;
-/// A watch that begins at most this far in the past catches up before the others of its stream.
-const RECENT_REVISIONS: u64 = 1_024;
 /// The notices that a stream may queue for each watch, however little memory is left.
 const ASSURED_NOTICES: usize = 4;
 
@@ -269,10 +268,7 @@ impl<W: Clone> KvWatches<W> {
         if synced {
             self.index.insert(&keys, key);
         } else {
-            into.behind.insert(key);
-            if next_revision + RECENT_REVISIONS > newest {
-                into.recent.insert(key);
-            }
+            into.behind.insert_quiet(key);
             self.behind += 1;
         }
         let watch = Watch {
@@ -310,7 +306,7 @@ impl<W: Clone> KvWatches<W> {
         let Some(key) = self.stream(stream).watches.get(&id).copied() else {
             return;
         };
-        self.stream(stream).note_cancel(key);
+        self.stream(stream).behind.note_cancel(key);
         self.remove(key);
         self.stream(stream).answer(KvNotice::Canceled {
             id,
@@ -326,7 +322,7 @@ impl<W: Clone> KvWatches<W> {
         if watch.synced {
             self.index.remove(&watch.keys, key);
         } else {
-            stream.remove_behind(key);
+            stream.behind.remove(key);
             self.behind -= 1;
         }
     }
@@ -516,7 +512,7 @@ impl<W: Clone> KvWatches<W> {
         self.index.remove(&watch.keys, key);
         self.behind += 1;
         let id = watch.stream;
-        self.stream(id).behind.insert(key);
+        self.stream(id).behind.insert_quiet(key);
         self.wake(id, woken);
     }
 
@@ -541,7 +537,8 @@ impl<W: Clone> KvWatches<W> {
         self.queued_events -= std::mem::take(&mut stream.queued_events);
         stream.answers = 0;
         let watches: Vec<_> = stream
-            .next_behind(limits.piece_watches_max)
+            .behind
+            .next_group(limits.piece_watches_max)
             .into_iter()
             .map(|key| {
                 let watch = &self.watches[&key];
@@ -568,8 +565,7 @@ impl<W: Clone> KvWatches<W> {
             compacted,
             found,
         } = caught;
-        let (mut notices, mut unfinished, begun) =
-            (Vec::new(), Unfinished::default(), self.begun());
+        let (mut notices, begun) = (Vec::new(), self.begun());
         for (key, events) in found {
             // Cancelled in the meantime; the queue has the answer to that.
             let Some(watch) = self.watches.get_mut(&key) else {
@@ -598,14 +594,14 @@ impl<W: Clone> KvWatches<W> {
                 watch.synced = true;
                 self.index.insert(&watch.keys, key);
                 self.behind -= 1;
-                self.stream(stream).remove_behind(key);
+                self.stream(stream).behind.remove(key);
             } else if is_busy {
-                unfinished.busy.push(key);
-            } else if revisions == 0 {
-                unfinished.unreached.push(key);
+                self.stream(stream).behind.insert_busy(key);
+            } else if revisions > 0 {
+                // A piece that ended before the watch's revision says nothing about it.
+                self.stream(stream).behind.insert_quiet(key);
             }
         }
-        self.stream(stream).end_piece(&unfinished);
         self.answer_progress(stream);
         notices
     }
@@ -652,7 +648,7 @@ impl<W: Clone> KvWatches<W> {
         for (key, watch) in &self.watches {
             let stream = &self.streams[&watch.stream];
             assert_eq!(stream.watches.get(&watch.id), Some(key));
-            assert_eq!(stream.behind.contains(key), !watch.synced);
+            assert_eq!(stream.behind.contains(*key), !watch.synced);
             let next = watch.filter.next_revision;
             assert!(
                 watch.synced || next <= self.dispatched + 1,

@@ -47,6 +47,8 @@ fn busy_watches_of_a_stream_catch_up_a_few_at_a_time_and_quiet_ones_together() {
 fn finishing_order(cancelled: Option<i64>) -> Vec<i64> {
     let (mut hub, stream, log) = crowd(6, 1);
     if let Some(id) = cancelled {
+        let caught = hub.take(stream).catch_up.unwrap().scan(&log);
+        hub.settle(caught);
         hub.cancel(stream, id, log.revision);
         hub.create(stream, &from_start(), log.revision);
     }
@@ -76,10 +78,10 @@ fn after_a_missed_deadline_the_more_patient_go_first_and_then_the_newest_for_a_w
     assert_eq!(finishing_order(Some(1)), [0, 7, 8, 9, 10, 11, 12, 2, 3, 4]);
 }
 
-/// The pieces that a watch from `start_revision` needs among 200 that replay again and again.
+/// The pieces that a watch of an unused key needs among 200 that replay again and again.
 fn pieces_among_replays(start_revision: i64, step: usize) -> usize {
     let (mut hub, stream, log) = crowd(200, step);
-    let mut spec = from_start();
+    let mut spec = spec("lock", "");
     (spec.id, spec.start_revision) = (-7, start_revision);
     hub.create(stream, &spec, log.revision);
     for pieces in 1..2_000 {
@@ -97,9 +99,9 @@ fn pieces_among_replays(start_revision: i64, step: usize) -> usize {
 }
 
 #[test]
-fn replays_starve_no_watch_that_is_less_behind_and_a_recent_one_goes_first() {
-    for step in [1, 100] {
-        assert_eq!(pieces_among_replays(4_990, step), 2);
-        assert!(pieces_among_replays(3_000, step) < 500);
+fn replays_do_not_hold_up_a_quiet_watch_wherever_it_begins() {
+    for (start_revision, step) in [(4_990, 1), (3_000, 1), (1, 1), (4_990, 100)] {
+        let pieces = pieces_among_replays(start_revision, step);
+        assert!(pieces < 10, "{pieces} from {start_revision}");
     }
 }

@@ -1,0 +1,126 @@
+//! The watches of a stream that are behind, and whose turn it is to catch up.
+//!
+//! Quiet and busy watches get every other piece, so no replay holds up a lock's waiter. Quiet
+//! watches share their scan. Busy ones go a few at a time: side by side, hundreds would all miss
+//! their deadlines.
+
+use std::collections::BTreeSet;
+use std::ops::Bound;
+
+use super::WatchKey;
+
+/// From this many busy watches, a few are favoured: they catch up while the others wait.
+const CROWD: usize = 4;
+/// One watch is favoured for this many busy ones.
+const BUSY_PER_FAVOURED: usize = 64;
+/// Favoured watches share the reading and encoding, but each finishes later.
+const FAVOURED_MAX: usize = 4;
+/// How many pieces they get before the other busy watches get one.
+const FAVOURED_PIECES: u32 = 256;
+
+/// Watches that take turns in groups.
+#[derive(Debug, Default)]
+struct Rotation {
+    keys: BTreeSet<WatchKey>,
+    last_served: Option<WatchKey>,
+}
+
+impl Rotation {
+    fn next_group(&mut self, most: usize) -> Vec<WatchKey> {
+        let start = self.last_served.map_or(Bound::Unbounded, Bound::Excluded);
+        let rotated = self.keys.range((start, Bound::Unbounded)).chain(&self.keys);
+        let group = Vec::from_iter(rotated.take(most.min(self.keys.len())).copied());
+        self.last_served = group.last().copied();
+        group
+    }
+}
+
+/// # Invariants
+/// - No watch is in both `quiet` and `busy`.
+#[derive(Debug, Default)]
+pub(super) struct Behind {
+    /// Watches that got few events from their last piece, or have had none.
+    quiet: Rotation,
+    busy: Rotation,
+    is_turn_of_busy: bool,
+    favoured: Vec<WatchKey>,
+    favoured_pieces_left: u32,
+    /// The newest busy watch that was cancelled while it waited. Older ones have longer deadlines.
+    newest_cancelled: Option<WatchKey>,
+    /// How many more watches are favoured newest first.
+    newest_first_left: usize,
+}
+
+impl Behind {
+    pub(super) fn len(&self) -> usize {
+        self.quiet.keys.len() + self.busy.keys.len()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    pub(super) fn contains(&self, key: WatchKey) -> bool {
+        self.quiet.keys.contains(&key) || self.busy.keys.contains(&key)
+    }
+
+    /// Adds a watch, or notes that it got few events.
+    pub(super) fn insert_quiet(&mut self, key: WatchKey) {
+        self.busy.keys.remove(&key);
+        self.quiet.keys.insert(key);
+    }
+
+    /// Notes that a watch got many events.
+    pub(super) fn insert_busy(&mut self, key: WatchKey) {
+        self.quiet.keys.remove(&key);
+        self.busy.keys.insert(key);
+    }
+
+    pub(super) fn remove(&mut self, key: WatchKey) {
+        self.quiet.keys.remove(&key);
+        self.busy.keys.remove(&key);
+    }
+
+    /// Call this before a cancelled watch is removed. Cancellation is the only sign of a missed
+    /// deadline that the server gets.
+    pub(super) fn note_cancel(&mut self, key: WatchKey) {
+        if self.busy.keys.contains(&key) && !self.favoured.contains(&key) {
+            self.newest_cancelled = self.newest_cancelled.max(Some(key));
+            // If the crowd is too large for its deadlines, more are cancelled before this runs out.
+            self.newest_first_left = self.newest_first_left.max(self.busy.keys.len());
+        }
+    }
+
+    /// The watches of the next piece, at most `most`.
+    pub(super) fn next_group(&mut self, most: usize) -> Vec<WatchKey> {
+        self.is_turn_of_busy =
+            !self.busy.keys.is_empty() && (self.quiet.keys.is_empty() || !self.is_turn_of_busy);
+        if !self.is_turn_of_busy {
+            return self.quiet.next_group(most);
+        }
+        self.favoured.retain(|key| self.busy.keys.contains(key));
+        if self.favoured.is_empty() && self.busy.keys.len() >= CROWD {
+            self.favoured = self.choose_favoured(most);
+            self.favoured_pieces_left = FAVOURED_PIECES;
+        }
+        if self.favoured.is_empty() || self.favoured_pieces_left == 0 {
+            self.favoured.clear();
+            return self.busy.next_group(most);
+        }
+        self.favoured_pieces_left -= 1;
+        self.favoured.clone()
+    }
+
+    /// The oldest go first, so that new watches cannot starve them. But while watches miss their
+    /// deadlines the newest do, since they have the most time left.
+    fn choose_favoured(&mut self, most: usize) -> Vec<WatchKey> {
+        let busy = &self.busy.keys;
+        let count = (busy.len() / BUSY_PER_FAVOURED).clamp(1, FAVOURED_MAX.min(most));
+        let has_patient_watch = busy.first() < self.newest_cancelled.as_ref();
+        if self.newest_first_left == 0 || has_patient_watch {
+            return busy.iter().take(count).copied().collect();
+        }
+        self.newest_first_left = self.newest_first_left.saturating_sub(count);
+        busy.iter().rev().take(count).copied().collect()
+    }
+}
