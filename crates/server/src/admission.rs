@@ -753,15 +753,15 @@ mod tests {
     }
 
     #[test]
-    fn idle_connections_fill_the_port_before_their_calls_could_fill_the_memory() {
+    fn silent_connections_fill_the_port_before_their_buffers_could_fill_the_memory() {
         let (admission, _) = start();
         admission.memory.note(600 << 20);
-        let open = || admission.footprints.open("127.0.0.1:1".parse().unwrap());
-        let accept = || (!admission.lacks_memory_for_connections()).then(open);
-        // 352.3 MiB are free below 93 %, and each counts 60 KiB until its first call.
-        let idle = Vec::from_iter(std::iter::from_fn(accept).take(16_384));
-        assert_eq!(idle.len(), 6_013);
-        idle[0].note_call();
+        let reserve = || admission.footprints.reserve_buffers();
+        let accept = || (!admission.lacks_memory_for_connections()).then(reserve);
+        // 352.3 MiB are free below 93 %, and each counts 60 KiB.
+        let mut silent = Vec::from_iter(std::iter::from_fn(accept).take(16_384));
+        assert_eq!(silent.len(), 6_013);
+        silent.pop();
         assert!(accept().is_some() && !admission.lacks_memory());
     }
 

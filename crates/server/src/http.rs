@@ -103,7 +103,6 @@ impl hyper::service::Service<Request<Incoming>> for Service {
     type Future = Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
-        self.footprint.note_call();
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
         let origin = Origin {
@@ -310,6 +309,7 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
+    let reserved = routes.admission.footprints.reserve_buffers();
     let service = |principal| Service {
         principal,
         connection,
@@ -331,7 +331,7 @@ async fn serve(
             }
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
             serve_http(
-                Socket::new(stream, pacer, Arc::clone(&slot)),
+                Socket::new(stream, pacer, Arc::clone(&slot), reserved),
                 service(principal),
             )
             .await
@@ -346,7 +346,7 @@ async fn serve(
             }
             let principal = crate::tls::anonymous();
             serve_http(
-                Socket::new(stream, pacer, Arc::clone(&slot)),
+                Socket::new(stream, pacer, Arc::clone(&slot), reserved),
                 service(principal),
             )
             .await

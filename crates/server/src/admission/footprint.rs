@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use futures_util::future::Either;
@@ -17,13 +17,13 @@ use super::memory::Memory;
 use super::registry::{Registration, Registry};
 use super::slow_streams::LAG_MAX;
 use super::unread::Unread;
-use super::{Budget, Counted, lock};
+use super::{Budget, Counted};
 use crate::metrics::{Metrics, resident_bytes};
 use crate::throttle::Throttle;
 
 /// Memory is checked whenever buffers have grown by this much, since a flood delays timers.
 const CHECK_BYTES: usize = 4 << 20;
-/// The buffers that a connection allocates up to its first call.
+/// What a connection takes once it is in use.
 const BUFFER_BYTES: usize = 60 << 10;
 
 tokio::task_local! {
@@ -58,10 +58,6 @@ impl Footprints {
             _registration: registration,
             address,
             account: Account::default(),
-            reserved_for_buffers: Mutex::new(Some(Counted::add(
-                &self.reserved_bytes,
-                BUFFER_BYTES,
-            ))),
             calls: Arc::default(),
             waiting_calls: Arc::default(),
             unread: Unread::default(),
@@ -70,8 +66,12 @@ impl Footprints {
         })
     }
 
-    /// The buffers of connections that have yet to make a call. Thousands can begin at once, faster
-    /// than any could be closed.
+    /// Sets memory aside for a connection that has yet to allocate its buffers. Thousands of silent
+    /// ones can begin at once, faster than any could be closed.
+    pub(crate) fn reserve_buffers(&self) -> Counted {
+        Counted::add(&self.reserved_bytes, BUFFER_BYTES)
+    }
+
     pub(super) fn reserved_bytes(&self) -> usize {
         self.reserved_bytes.load(Relaxed)
     }
@@ -128,7 +128,6 @@ pub(crate) struct Footprint {
     _registration: Registration<Self>,
     address: SocketAddr,
     account: Account,
-    reserved_for_buffers: Mutex<Option<Counted>>,
     calls: Arc<AtomicUsize>,
     /// New calls that wait for their turn at the port.
     waiting_calls: Arc<AtomicUsize>,
@@ -154,11 +153,6 @@ impl Footprint {
             (self.all).note_growth(self.account.bytes().saturating_sub(before));
             polled
         })
-    }
-
-    /// By its first call a connection has allocated its buffers, so they count as memory in use.
-    pub(crate) fn note_call(&self) {
-        lock(&self.reserved_for_buffers).take();
     }
 
     pub(crate) fn count_call(&self) -> Counted {

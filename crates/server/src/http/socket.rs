@@ -12,6 +12,7 @@ use tokio::time::Sleep;
 use super::FIRST_BYTE_TIMEOUT;
 use super::pacer::{Paced, Pacer};
 use super::slots::Slot;
+use crate::admission::Counted;
 
 /// The bytes of one turn.
 const TURN_BYTES: usize = 128 << 10;
@@ -61,6 +62,14 @@ impl Direction {
     }
 }
 
+/// A connection that has sent less than a preface.
+struct Opening {
+    missing_bytes: usize,
+    deadline: Pin<Box<Sleep>>,
+    /// The memory for the buffers that hyper allocates after the preface.
+    _reserved: Counted,
+}
+
 /// It offers no vectored writes, for the reason of [`quorate_wire::Unvectored`].
 pub(super) struct Socket<S> {
     stream: S,
@@ -68,30 +77,30 @@ pub(super) struct Socket<S> {
     writing: Direction,
     /// Since when the connection has read without a break.
     reads_since: Option<Instant>,
-    /// How many bytes are missing to the length of a preface, and the deadline for them.
-    opening: Option<(usize, Pin<Box<Sleep>>)>,
+    opening: Option<Opening>,
     /// The socket owns its slot, because a WebSocket outlives its HTTP connection.
     _slot: Arc<Slot>,
 }
 
 impl<S> Socket<S> {
-    pub(super) fn new(stream: S, pacer: &Arc<Pacer>, slot: Arc<Slot>) -> Self {
+    pub(super) fn new(stream: S, pacer: &Arc<Pacer>, slot: Arc<Slot>, reserved: Counted) -> Self {
         Self {
             stream,
             reading: Direction::new(pacer),
             writing: Direction::new(pacer),
             reads_since: None,
-            opening: Some((
-                PREFACE_BYTES,
-                Box::pin(tokio::time::sleep(FIRST_BYTE_TIMEOUT)),
-            )),
+            opening: Some(Opening {
+                missing_bytes: PREFACE_BYTES,
+                deadline: Box::pin(tokio::time::sleep(FIRST_BYTE_TIMEOUT)),
+                _reserved: reserved,
+            }),
             _slot: slot,
         }
     }
 
     /// Waits for more bytes, and fails if the connection has taken too long to open.
     fn poll_opening_timeout(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Some((_, deadline)) = &mut self.opening else {
+        let Some(Opening { deadline, .. }) = &mut self.opening else {
             return Poll::Pending;
         };
         let expired = deadline.as_mut().poll(cx);
@@ -121,9 +130,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for Socket<S> {
             return self.poll_opening_timeout(cx);
         }
         let read = buffer.filled().len() - before;
-        self.opening.take_if(|(missing, _)| {
-            *missing = missing.saturating_sub(read);
-            *missing == 0
+        self.opening.take_if(|it| {
+            it.missing_bytes = it.missing_bytes.saturating_sub(read);
+            it.missing_bytes == 0
         });
         self.reading.left = self.reading.left.saturating_sub(read);
         self.reads_since = since.or_else(|| (read >= FULL_READ_BYTES).then(Instant::now));
