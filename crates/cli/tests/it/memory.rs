@@ -693,10 +693,15 @@ async fn a_large_page_of_the_audit_log_is_refused_while_memory_is_short() {
     let deadline = std::time::Instant::now() + Duration::from_secs(240);
     // A slow server may also refuse because it is behind.
     let read = async || {
-        assert!(std::time::Instant::now() < deadline, "no such answer came");
         let request = framed(&ReadRecordRequest { from: 2 });
         let answer = limited.call(&sender, "quorate.v1.Quorate/ReadRecord", request);
-        error_of(&answer.await.unwrap())
+        let error = error_of(&answer.await.unwrap());
+        assert!(
+            std::time::Instant::now() < deadline,
+            "the last answer was {error:?}, with {} bytes resident",
+            limited.metric("process_resident_memory_bytes")
+        );
+        error
     };
     while !read().await.is_empty() {}
     limited.fill_until_short().await;
