@@ -97,7 +97,7 @@ impl Class {
             Self::Writes | Self::BulkWrites | Self::VitalWrites => {
                 WINDOW_BYTES * trips.clamp(1, ROUND_TRIPS_MAX)
             }
-            // Half each, so that no one class can take all processors.
+            // Each class gets half of the processors, so that none can take them all.
             Self::RangeReads | Self::Lists | Self::Logins => processors.div_ceil(2) as u64,
             // These also wait for their clients.
             Self::CatchUps => processors as u64 * 2,

@@ -1,8 +1,11 @@
 //! The watches of a stream that are behind, and whose turn it is to catch up.
 //!
-//! Quiet and busy watches get every other piece, so no replay holds up a lock's waiter. Quiet
-//! watches share their scan. Busy ones go a few at a time: side by side, hundreds would all miss
-//! their deadlines.
+//! A stream catches up in pieces: each is one bounded scan of the history, for a group of watches.
+//! A watch is *busy* if its last piece gave it many events, and otherwise *quiet*. Pieces alternate
+//! between the two kinds, so long replays do not starve a quiet watch, such as a lock's waiter.
+//!
+//! Quiet watches share one scan. Busy watches catch up a few at a time, because hundreds that
+//! advanced together would all miss their deadlines.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -15,7 +18,7 @@ const CROWD: usize = 4;
 const BUSY_PER_FAVOURED: usize = 64;
 /// Favoured watches share the reading and encoding, but each finishes later.
 const FAVOURED_MAX: usize = 4;
-/// How many pieces they get before the other busy watches get one.
+/// After this many pieces for the favoured watches, the other busy watches get one.
 const FAVOURED_PIECES: u32 = 256;
 
 /// Watches that take turns in groups.
@@ -64,13 +67,13 @@ impl Behind {
         self.quiet.keys.contains(&key) || self.busy.keys.contains(&key)
     }
 
-    /// Adds a watch, or notes that it got few events.
+    /// Marks a watch as quiet. A watch that has just fallen behind starts this way.
     pub(super) fn insert_quiet(&mut self, key: WatchKey) {
         self.busy.keys.remove(&key);
         self.quiet.keys.insert(key);
     }
 
-    /// Notes that a watch got many events.
+    /// Marks a watch as busy.
     pub(super) fn insert_busy(&mut self, key: WatchKey) {
         self.quiet.keys.remove(&key);
         self.busy.keys.insert(key);
@@ -91,7 +94,7 @@ impl Behind {
         }
     }
 
-    /// The watches of the next piece, at most `most`.
+    /// Chooses up to `most` watches for the next piece.
     pub(super) fn next_group(&mut self, most: usize) -> Vec<WatchKey> {
         self.is_turn_of_busy =
             !self.busy.keys.is_empty() && (self.quiet.keys.is_empty() || !self.is_turn_of_busy);

@@ -18,7 +18,7 @@ pub(crate) const DECODED_COPIES: u64 = 12;
 pub(crate) const SMALL_BYTES: usize = 2 << 10;
 /// A connection may hold this much even if the budget has shrunk below what others hold.
 const ASSURED_BYTES: usize = 32 << 10;
-/// Larger calls lose that assurance when memory is exhausted.
+/// While memory is exhausted, [`ASSURED_BYTES`] applies only to calls up to this size.
 const SMALL_CALL_BYTES: usize = 12 << 10;
 /// The assurance for open streams, of which an ordinary client has several.
 const ASSURED_STREAM_BYTES: usize = 128 << 10;

@@ -348,8 +348,8 @@ impl Paced {
         self.timed(work)
     }
 
-    /// Waits for the turn of a new vital call. All count the same, so their lanes simply alternate,
-    /// and a call that is served by age leaves its lane no debt.
+    /// Waits for the turn of a new vital call. Its time counts against the slice but not its lane,
+    /// or a lane whose calls were served by age would lose its later turns.
     pub(super) async fn begin_vital_call(&mut self) {
         poll_fn(|cx| self.poll_turn(cx)).await;
         self.lane.pacer.spent_us.fetch_add(VITAL_CALL_US, Relaxed);
@@ -486,9 +486,10 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn vital_calls_pass_a_flood_on_many_connections_and_a_flood_on_one() {
-        // By lanes alone it would be 200 rounds of 500, and by age alone 10,000.
+        // If only the connections took turns, each of the 200 calls would wait for 500 others.
         let ahead = flood_calls_ahead(500, 1, 200).await;
         assert!(ahead < 2_000, "{ahead}");
+        // If only the oldest calls went first, this one would wait for all 10,000.
         let ahead = flood_calls_ahead(1, 10_000, 1).await;
         assert!(ahead < 200, "{ahead}");
     }

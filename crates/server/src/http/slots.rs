@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 const RECENT: usize = 256;
 /// The least time that a connection gets for its first vital call.
 const GRACE: Duration = Duration::from_millis(150);
-/// The time for a TLS handshake before that. Evicted clients reconnect at once, so with less their
-/// handshakes would take all processors, and none would finish.
+/// How long a TLS handshake is safe from eviction. Evicted clients reconnect at once, so a shorter
+/// time would fill the processors with handshakes that never finish.
 const HANDSHAKE_GRACE: Duration = Duration::from_millis(500);
 
 pub(super) struct Slots {

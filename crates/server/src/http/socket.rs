@@ -66,7 +66,7 @@ impl Direction {
 struct Opening {
     missing_bytes: usize,
     deadline: Pin<Box<Sleep>>,
-    /// The memory for the buffers that hyper allocates after the preface.
+    /// Keeps memory reserved for the buffers that hyper allocates once the preface has arrived.
     _reserved: Counted,
 }
 
