@@ -665,6 +665,8 @@ fn dead_primary_is_replaced_without_the_ttl_while_it_loads_or_its_agent_stops() 
     set.wait_well();
     let fill = "for i = 1, 9000 do redis.call('set', i, redis.sha1hex(i)) end";
     set.redis(0, &["eval", fill, "0"]);
+    // After a diskless sync, Redis can hold back a replica's stream for a second.
+    set.write(0, "filled");
     assert_eq!(set.redis(0, &["save"]), "OK");
     let slow = "key-load-delay 20000\nloading-process-events-interval-bytes 1024\n";
     set.configure_redis(0, &(module() + slow));
@@ -673,7 +675,7 @@ fn dead_primary_is_replaced_without_the_ttl_while_it_loads_or_its_agent_stops() 
     set.start_redis(0);
     agent.signal(Signal::TERM);
     agent.signal(Signal::CONT);
-    assert_eq!(set.redis(set.wait_primary(0), &["dbsize"]), "9000");
+    assert_eq!(set.redis(set.wait_primary(0), &["dbsize"]), "9001");
 }
 
 #[test]
