@@ -536,9 +536,10 @@ impl<W: Clone> KvWatches<W> {
         self.queued_bytes -= std::mem::take(&mut stream.queued_bytes);
         self.queued_events -= std::mem::take(&mut stream.queued_events);
         stream.answers = 0;
+        let next_revision = |key: &WatchKey| self.watches[key].filter.next_revision;
         let watches: Vec<_> = stream
             .behind
-            .next_group(limits.piece_watches_max)
+            .next_group(limits.piece_watches_max, next_revision)
             .into_iter()
             .map(|key| {
                 let watch = &self.watches[&key];
@@ -602,6 +603,7 @@ impl<W: Clone> KvWatches<W> {
                 self.stream(stream).behind.insert_quiet(key);
             }
         }
+        self.stream(stream).behind.note_piece();
         self.answer_progress(stream);
         notices
     }

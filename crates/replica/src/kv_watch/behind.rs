@@ -4,8 +4,11 @@
 //! A watch is *busy* if its last piece gave it many events, and otherwise *quiet*. Pieces alternate
 //! between the two kinds, so long replays do not starve a quiet watch, such as a lock's waiter.
 //!
-//! Quiet watches share one scan. Busy watches catch up a few at a time, because hundreds that
-//! advanced together would all miss their deadlines.
+//! Quiet watches share one scan, which begins with the watch that is furthest behind. New watches
+//! could pull that scan back for ever, so half of the quiet pieces go to those that are least behind.
+//!
+//! Busy watches catch up a few at a time, because hundreds that advanced together would all miss
+//! their deadlines.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -45,7 +48,9 @@ pub(super) struct Behind {
     /// Watches that got few events from their last piece, or have had none.
     quiet: Rotation,
     busy: Rotation,
-    is_turn_of_busy: bool,
+    /// The pieces read since no watch was behind. Those that were only offered do not count, since
+    /// a stream that waits for admission drops them.
+    pieces: u64,
     favoured: Vec<WatchKey>,
     favoured_pieces_left: u32,
     /// The newest busy watch that was cancelled while it waited. Older ones have longer deadlines.
@@ -94,13 +99,32 @@ impl Behind {
         }
     }
 
+    /// Passes the turn on, after a piece was read.
+    pub(super) fn note_piece(&mut self) {
+        // Starting over lets a single piece serve all of the next watches, if they are close behind.
+        self.pieces = if self.is_empty() { 0 } else { self.pieces + 1 };
+    }
+
     /// Chooses up to `most` watches for the next piece.
-    pub(super) fn next_group(&mut self, most: usize) -> Vec<WatchKey> {
-        self.is_turn_of_busy =
-            !self.busy.keys.is_empty() && (self.quiet.keys.is_empty() || !self.is_turn_of_busy);
-        if !self.is_turn_of_busy {
-            return self.quiet.next_group(most);
+    pub(super) fn next_group(
+        &mut self,
+        most: usize,
+        next_revision: impl Fn(&WatchKey) -> u64,
+    ) -> Vec<WatchKey> {
+        let is_turn_of_busy = self.pieces % 2 == 1 || self.quiet.keys.is_empty();
+        if is_turn_of_busy && !self.busy.keys.is_empty() {
+            return self.next_busy_group(most);
         }
+        let mut group = self.quiet.next_group(most);
+        let is_turn_of_least_behind = self.pieces % 4 >= 2;
+        if is_turn_of_least_behind {
+            let highest = group.iter().map(&next_revision).max();
+            group.retain(|key| Some(next_revision(key)) == highest);
+        }
+        group
+    }
+
+    fn next_busy_group(&mut self, most: usize) -> Vec<WatchKey> {
         self.favoured.retain(|key| self.busy.keys.contains(key));
         if self.favoured.is_empty() && self.busy.keys.len() >= CROWD {
             self.favoured = self.choose_favoured(most);
