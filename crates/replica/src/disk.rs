@@ -19,6 +19,10 @@ const SYNC_TIME_KEPT: Duration = Duration::from_secs(10);
 /// own disk for as long as this many commits take.
 const PATIENCE_COMMITS: u32 = 8;
 const PATIENCE_MAX: Duration = Duration::from_secs(10);
+/// The least patience on a crowded host, where the log's writer may only wait for a processor.
+const PATIENCE_CROWDED: Duration = Duration::from_secs(2);
+/// How long a host counts as crowded after the last report of that.
+const CROWDING_KEPT: Duration = Duration::from_secs(3);
 /// Unwritten entries stay in memory. With this much, a leader hands over even to slow disks.
 const UNWRITTEN_BYTES_MAX: usize = 32 << 20;
 /// What an entry takes in memory beside its encoded size.
@@ -39,6 +43,7 @@ pub(crate) struct DiskWatch {
     unwritten_bytes: usize,
     /// When the last sync ended, and how long it took.
     last_sync: Option<(Time, Duration)>,
+    crowded_until: Time,
     pub(crate) commits: CommitTimer,
     /// At a leader: when it may offer the leadership again.
     pub(crate) try_at: Time,
@@ -53,6 +58,7 @@ impl DiskWatch {
             owed_since: None,
             unwritten_bytes: 0,
             last_sync: None,
+            crowded_until: Time::ZERO,
             commits: CommitTimer::default(),
             try_at: Time::ZERO,
             wait: Duration::ZERO,
@@ -84,6 +90,11 @@ impl DiskWatch {
         }
     }
 
+    /// The threads of this server wait for processors.
+    pub(crate) fn note_crowding(&mut self, now: Time) {
+        self.crowded_until = now + CROWDING_KEPT;
+    }
+
     /// Since when a write has waited without progress, if the disk counts as stalled.
     pub(crate) fn stalled_since(&self, now: Time) -> Option<Time> {
         self.owed_since
@@ -111,7 +122,10 @@ impl DiskWatch {
     /// on slow disks stops reads and keep-alives for seconds.
     pub(crate) fn is_handover_due(&self, now: Time) -> bool {
         let commit_time = self.commits.longest_time(now);
-        let patience = PATIENCE_MAX.min(PATIENCE_COMMITS * commit_time);
+        let mut patience = PATIENCE_MAX.min(PATIENCE_COMMITS * commit_time);
+        if now < self.crowded_until {
+            patience = patience.max(PATIENCE_CROWDED);
+        }
         let is_quick = commit_time < self.stalled_after / 2;
         (is_quick || self.unwritten_bytes >= UNWRITTEN_BYTES_MAX)
             && self.owed_since.is_some_and(|it| now.since(it) >= patience)

@@ -148,7 +148,10 @@ impl Replica {
             }
             Input::PeerLevel { peer, level } => self.levels.note(peer, level),
             Input::WallClock(wall) => self.wall.set(wall),
-            Input::MayStall { lasts } => self.consensus.expect_stall(lasts),
+            Input::MayStall { lasts } => {
+                self.consensus.expect_stall(lasts);
+                self.disk.note_crowding(now);
+            }
             Input::PeerGone { peer } => self.consensus.on_peer_gone(now, peer, &mut orders),
             Input::Peer { from, message } => self.on_peer(now, from, message, &mut orders, out),
             Input::Calls(calls) => {

@@ -584,6 +584,20 @@ fn a_leader_whose_disk_finishes_nothing_hands_over_and_stands_no_more() {
 }
 
 #[test]
+fn a_leader_that_waits_for_processors_has_more_patience_with_its_disk() {
+    let mut cluster = Cluster::of(3);
+    cluster.run(ms(1_000));
+    let old = cluster.leader();
+    cluster.step(old, Input::MayStall { lasts: ms(300) });
+    cluster.stuck.insert(old);
+    cluster.open("n1");
+    cluster.run(ms(1_900));
+    assert_eq!(cluster.leader(), old);
+    cluster.run(ms(300));
+    assert_ne!(cluster.leader(), old);
+}
+
+#[test]
 fn a_leader_whose_disk_finishes_nothing_leads_on_where_nobody_could_be_elected_without_it() {
     let mut cluster = Cluster::of(3);
     cluster.run(ms(1_000));
