@@ -24,7 +24,7 @@ const CLOCK_SKEW_MS_MAX: u64 = 60_000;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AdviseArgs {
-    /// Use only the history from then on: `1d` ago, or a time in UTC such as `2026-12-01T10:00`.
+    /// Use only the history from then on: `1d` ago, or `2026-12-01T10:00`, in UTC or with an offset.
     #[arg(long, value_name = "TIME", default_value = "7d", value_parser = super::audit::moment)]
     since: WallTime,
 }

@@ -89,8 +89,10 @@ pub(super) fn auto_compaction(
     let bad = |allowed: &str| ConfigError::invalid("auto_compaction_retention", retention, allowed);
     match mode.unwrap_or("periodic") {
         "periodic" => {
-            let period = duration(retention).ok_or_else(|| {
-                bad("write a time such as `30m` or `1h30m`, a number of hours, or `0` to keep all history")
+            let period = duration(retention).map_err(|why| {
+                bad(&format!(
+                    "{why}; a bare number means hours, and `0` keeps all history"
+                ))
             })?;
             if period.is_zero() {
                 return Ok(AutoCompaction::Off);
@@ -119,23 +121,20 @@ pub(super) fn watch_progress_interval(text: Option<&str>) -> Result<Duration, Co
     let Some(text) = text else {
         return Ok(WATCH_PROGRESS_INTERVAL);
     };
-    duration(text)
-        .filter(|interval| *interval >= Duration::from_millis(100))
-        .ok_or_else(|| {
-            ConfigError::invalid(
-                "watch_progress_notify_interval",
-                text,
-                "write a time of at least `100ms`, such as `10m`",
-            )
-        })
+    let bad = |why: &str| ConfigError::invalid("watch_progress_notify_interval", text, why);
+    let interval = duration(text).map_err(|why| bad(&why.to_string()))?;
+    if interval < Duration::from_millis(100) {
+        return Err(bad("write a time of at least `100ms`, such as `10m`"));
+    }
+    Ok(interval)
 }
 
 /// A bare number means hours here, as in etcd's flags.
-fn duration(text: &str) -> Option<Duration> {
+fn duration(text: &str) -> Result<Duration, quorate_times::TimeError> {
     if let Ok(hours) = text.parse::<u32>() {
-        return Some(Duration::from_secs(u64::from(hours) * 3_600));
+        return Ok(Duration::from_secs(u64::from(hours) * 3_600));
     }
-    quorate_times::parse_duration(text).ok()
+    quorate_times::parse_duration(text)
 }
 
 #[cfg(test)]
@@ -182,6 +181,14 @@ mod tests {
         assert_eq!(read(Some("1m5s")), Some(65_000));
         assert_eq!(read(Some("99ms")), None);
         assert_eq!(read(Some("often")), None);
+    }
+
+    #[test]
+    fn an_ambiguous_time_is_refused_with_its_cause() {
+        let retention = auto_compaction(None, Some("1M")).unwrap_err();
+        for error in [retention, watch_progress_interval(Some("1M")).unwrap_err()] {
+            assert!(error.to_string().contains("minutes or months"), "{error}");
+        }
     }
 
     #[test]
