@@ -253,6 +253,7 @@ async fn accept_forever(
             }
         };
         if slots.is_full(routes.admission.lacks_memory_for_connections()) {
+            (metrics.http_full_at).store(Some(Arc::new(Instant::now())));
             if full.allows() {
                 tracing::warn!(
                     connections_max,

@@ -209,6 +209,8 @@ fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
         "1",
     ]);
     run(&mut put).ok();
+    let status = run(&mut ask(&address, &["status"]));
+    assert!(status.out.contains("client port is full"), "{status:?}");
     drop(clients);
 }
 

@@ -15,6 +15,8 @@ use crate::witness::too_far_behind;
 
 /// How long damage on the disk is named, even if it was repaired.
 const DAMAGE_SHOWN: Duration = Duration::from_hours(24);
+/// How long a full port is named after a connection last found it so.
+const FULL_PORT_SHOWN: Duration = Duration::from_secs(10);
 
 /// The problems of this server.
 pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> {
@@ -23,6 +25,8 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
         "its state differs from another server's; see docs/reference/server.md#states-that-differ";
     let rots = "it has found damaged data on its disk, which may be failing; see docs/reference/server.md#rot";
     let damaged_at = api.metrics.scrub_damaged_at.load_full();
+    let full = "its client port is full, so it closes new connections; raise its limit of open files, or of memory";
+    let full_at = api.metrics.http_full_at.load_full();
     let warnings = [
         (status.state_differs).then(|| Warning::new("state_differs", differs.to_owned())),
         (damaged_at.filter(|it| it.elapsed() < DAMAGE_SHOWN))
@@ -38,6 +42,8 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
                 format!("it refuses some writes: {why}; see docs/guides/memory.md"),
             )
         }),
+        (full_at.filter(|it| it.elapsed() < FULL_PORT_SHOWN))
+            .map(|_| Warning::new("port_full", full.to_owned())),
         (api.peers.impostor.describe()).map(|it| Warning::new("peer_refused", it)),
         api.record.is_damaged.borrow().then(of_audit_damage),
         api.calls
