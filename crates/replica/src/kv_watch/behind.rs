@@ -4,13 +4,14 @@
 //! A watch is *busy* if its last piece gave it many events, and otherwise *quiet*. Pieces alternate
 //! between the two kinds, so long replays do not starve a quiet watch, such as a lock's waiter.
 //!
-//! Quiet watches share one scan, which begins with the watch that is furthest behind. New watches
-//! could pull that scan back for ever, so half of the quiet pieces go to those that are least behind.
+//! Quiet watches share a scan. It begins with the one that has waited longest, and takes along all
+//! that it passes; if it began with the one furthest behind, new replays could reset it for ever.
+//! Every other quiet piece goes to the watches that are least behind, which need little.
 //!
 //! Busy watches catch up a few at a time, because hundreds that advanced together would all miss
 //! their deadlines.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use super::WatchKey;
@@ -27,7 +28,8 @@ const FAVOURED_PIECES: u32 = 256;
 /// Watches that take turns in groups.
 #[derive(Debug, Default)]
 struct Rotation {
-    keys: BTreeSet<WatchKey>,
+    /// With the value of [`Behind::pieces`] when each came.
+    keys: BTreeMap<WatchKey, u64>,
     last_served: Option<WatchKey>,
 }
 
@@ -35,7 +37,7 @@ impl Rotation {
     fn next_group(&mut self, most: usize) -> Vec<WatchKey> {
         let start = self.last_served.map_or(Bound::Unbounded, Bound::Excluded);
         let rotated = self.keys.range((start, Bound::Unbounded)).chain(&self.keys);
-        let group = Vec::from_iter(rotated.take(most.min(self.keys.len())).copied());
+        let group = Vec::from_iter(rotated.take(most.min(self.keys.len())).map(|(key, _)| *key));
         self.last_served = group.last().copied();
         group
     }
@@ -69,19 +71,19 @@ impl Behind {
     }
 
     pub(super) fn contains(&self, key: WatchKey) -> bool {
-        self.quiet.keys.contains(&key) || self.busy.keys.contains(&key)
+        self.quiet.keys.contains_key(&key) || self.busy.keys.contains_key(&key)
     }
 
     /// Marks a watch as quiet. A watch that has just fallen behind starts this way.
     pub(super) fn insert_quiet(&mut self, key: WatchKey) {
         self.busy.keys.remove(&key);
-        self.quiet.keys.insert(key);
+        self.quiet.keys.entry(key).or_insert(self.pieces);
     }
 
     /// Marks a watch as busy.
     pub(super) fn insert_busy(&mut self, key: WatchKey) {
         self.quiet.keys.remove(&key);
-        self.busy.keys.insert(key);
+        self.busy.keys.entry(key).or_insert(self.pieces);
     }
 
     pub(super) fn remove(&mut self, key: WatchKey) {
@@ -92,7 +94,7 @@ impl Behind {
     /// Call this before a cancelled watch is removed. Cancellation is the only sign of a missed
     /// deadline that the server gets.
     pub(super) fn note_cancel(&mut self, key: WatchKey) {
-        if self.busy.keys.contains(&key) && !self.favoured.contains(&key) {
+        if self.busy.keys.contains_key(&key) && !self.favoured.contains(&key) {
             self.newest_cancelled = self.newest_cancelled.max(Some(key));
             // If the crowd is too large for its deadlines, more are cancelled before this runs out.
             self.newest_first_left = self.newest_first_left.max(self.busy.keys.len());
@@ -117,15 +119,18 @@ impl Behind {
         }
         let mut group = self.quiet.next_group(most);
         let is_turn_of_least_behind = self.pieces % 4 >= 2;
-        if is_turn_of_least_behind {
-            let highest = group.iter().map(&next_revision).max();
-            group.retain(|key| Some(next_revision(key)) == highest);
-        }
+        let start = if is_turn_of_least_behind {
+            group.iter().map(&next_revision).max()
+        } else {
+            let waits = (group.iter()).map(|key| (self.quiet.keys[key], next_revision(key)));
+            waits.min().map(|(_, revision)| revision)
+        };
+        group.retain(|key| Some(next_revision(key)) >= start);
         group
     }
 
     fn next_busy_group(&mut self, most: usize) -> Vec<WatchKey> {
-        self.favoured.retain(|key| self.busy.keys.contains(key));
+        self.favoured.retain(|key| self.busy.keys.contains_key(key));
         if self.favoured.is_empty() && self.busy.keys.len() >= CROWD {
             self.favoured = self.choose_favoured(most);
             self.favoured_pieces_left = FAVOURED_PIECES;
@@ -143,11 +148,11 @@ impl Behind {
     fn choose_favoured(&mut self, most: usize) -> Vec<WatchKey> {
         let busy = &self.busy.keys;
         let count = (busy.len() / BUSY_PER_FAVOURED).clamp(1, FAVOURED_MAX.min(most));
-        let has_patient_watch = busy.first() < self.newest_cancelled.as_ref();
+        let has_patient_watch = busy.keys().next() < self.newest_cancelled.as_ref();
         if self.newest_first_left == 0 || has_patient_watch {
-            return busy.iter().take(count).copied().collect();
+            return busy.keys().take(count).copied().collect();
         }
         self.newest_first_left = self.newest_first_left.saturating_sub(count);
-        busy.iter().rev().take(count).copied().collect()
+        busy.keys().rev().take(count).copied().collect()
     }
 }

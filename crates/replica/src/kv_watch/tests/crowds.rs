@@ -140,3 +140,19 @@ fn a_dropped_piece_does_not_use_up_the_turn_of_its_watches() {
         assert!(hub.watches[&waiter].synced, "after {pieces_before}");
     }
 }
+
+#[test]
+fn a_quiet_watch_does_not_starve_between_new_ones_that_are_more_and_less_behind() {
+    let (mut hub, stream, log) = crowd(0, 100);
+    let waiter = create_waiter(&mut hub, stream, &log, 2_500);
+    let has_caught_up = (0..8).any(|_| {
+        for start_revision in [1, 4_990] {
+            let mut spec = from_start();
+            spec.start_revision = start_revision;
+            hub.create(stream, &spec, log.revision);
+        }
+        read_piece(&mut hub, stream, &log);
+        hub.watches[&waiter].synced
+    });
+    assert!(has_caught_up);
+}
