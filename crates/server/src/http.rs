@@ -74,6 +74,8 @@ pub(crate) struct ClientListener {
     pub(crate) tls: Option<Arc<Port>>,
     pub(crate) routes: Routes,
     pub(crate) connections_max: usize,
+    /// When a connection last found this port full.
+    pub(crate) full_at: Arc<arc_swap::ArcSwapOption<Instant>>,
     pub(crate) metrics: Arc<Metrics>,
 }
 
@@ -232,6 +234,7 @@ async fn accept_forever(
         tls,
         routes,
         connections_max,
+        full_at,
         metrics,
     } = parts;
     let routes = Arc::new(routes);
@@ -253,7 +256,7 @@ async fn accept_forever(
             }
         };
         if slots.is_full(routes.admission.lacks_memory_for_connections()) {
-            (metrics.http_full_at).store(Some(Arc::new(Instant::now())));
+            full_at.store(Some(Arc::new(Instant::now())));
             if full.allows() {
                 tracing::warn!(
                     connections_max,

@@ -5,6 +5,8 @@ mod process;
 
 pub(crate) use process::resident_bytes;
 
+use std::sync::Arc;
+
 use metrics::{
     Counter, Gauge, Histogram, Key, KeyName, Label, Level, Metadata, Recorder, SharedString, Unit,
 };
@@ -90,7 +92,7 @@ pub(crate) struct Metrics {
     pub(crate) http_garbage: Counter,
     pub(crate) http_limit_closures: Counter,
     /// When a connection last found the client port full, for `quorate status`.
-    pub(crate) http_full_at: arc_swap::ArcSwapOption<std::time::Instant>,
+    pub(crate) http_full_at: Arc<arc_swap::ArcSwapOption<std::time::Instant>>,
     pub(crate) http_slow_streams: Counter,
     pub(crate) kv_size_bytes: Gauge,
     pub(crate) kv_quota_bytes: Gauge,
@@ -389,7 +391,7 @@ impl Metrics {
                 "Bytes of log and snapshots read to look for damage.",
             ),
             scrub_damaged_at: arc_swap::ArcSwapOption::empty(),
-            http_full_at: arc_swap::ArcSwapOption::empty(),
+            http_full_at: Arc::default(),
             scrub_damaged: counter(
                 "quorate_scrub_damaged_total",
                 "How often the log or a snapshot was found damaged on disk while the server ran.",

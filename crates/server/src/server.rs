@@ -563,6 +563,7 @@ fn start(
                 admission: Arc::clone(&api.calls.admission),
             },
             connections_max: port_limits.probes,
+            full_at: Arc::default(),
             metrics: Arc::clone(&metrics),
         }));
     }
@@ -571,6 +572,7 @@ fn start(
         tls: tls.client.clone(),
         routes: http::routes(api, &etcd, stop),
         connections_max: port_limits.clients,
+        full_at: Arc::clone(&metrics.http_full_at),
         metrics: Arc::clone(&metrics),
     }));
     let publisher = Arc::clone(&running.publisher);
