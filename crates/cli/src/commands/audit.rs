@@ -125,6 +125,7 @@ enum Verb {
 #[derive(Clone, Debug, clap::Args)]
 struct When {
     /// Only from then on: `1d` ago, or `2026-12-01T10:00`, in UTC or with an offset.
+    /// A bare number is seconds ago, not a year.
     #[arg(long, value_name = "TIME", value_parser = moment)]
     since: Option<WallTime>,
     /// Only until then.
