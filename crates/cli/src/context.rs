@@ -1,19 +1,16 @@
 //! What commands share: the connection, the output format, and confirmations.
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::sync::Once;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls, TlsFiles};
-use quorate_server::certificate_expiry;
-use quorate_times::format_timestamp;
 use quorate_types::{GroupName, NodeName};
 use serde::Serialize;
 
 use crate::args::{Careful, Global};
-use crate::clock;
+use crate::certificate;
 use crate::exit::{Code, Failure};
 use crate::input::{self, List};
 use crate::output::{self, Format};
@@ -130,7 +127,7 @@ impl Context {
             read(&certificates.key)?,
         );
         if let Some((path, pem)) = certificates.cert.as_ref().zip(cert.as_ref()) {
-            warn_if_expired(path, pem);
+            certificate::warn_on_expiry(path, pem);
         }
         let mut options = ClientOptions {
             timeout: self.global.timeout,
@@ -233,20 +230,5 @@ pub(crate) fn word<T: Serialize>(value: &T) -> String {
         Ok(serde_json::Value::String(word)) => word.to_lowercase(),
         Ok(other) => other.to_string(),
         Err(_) => "?".to_owned(),
-    }
-}
-
-/// With TLS 1.3, a client that is refused often sees only a closed connection. This is no error,
-/// since the servers' clocks decide, and the file may be renewed in time.
-fn warn_if_expired(path: &Path, pem: &[u8]) {
-    static WARNED: Once = Once::new();
-    let end = certificate_expiry(pem).filter(|end| *end < clock::wall());
-    if let Some(end) = end.and_then(|it| format_timestamp(it.0)) {
-        let path = path.display();
-        WARNED.call_once(|| {
-            output::note(format!(
-                "warning: certificate `{path}` expired at {end}, so servers refuse it: renew it"
-            ));
-        });
     }
 }

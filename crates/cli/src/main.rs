@@ -7,6 +7,7 @@
 
 mod args;
 mod bench;
+mod certificate;
 mod clock;
 mod commands;
 mod context;

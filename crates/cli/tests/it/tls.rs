@@ -245,18 +245,26 @@ fn a_command_names_its_expired_certificate() {
     let clients = Authority::new(directory.path(), "clients");
     let flags = clients.flags("", "me", None);
     let endpoint = format!("https://127.0.0.1:{}", free_ports(1)[0]);
-    let ask = || {
+    let ask = |timeout| {
         let mut command = quorate();
-        command.args(["--endpoints", &endpoint, "--timeout", "200ms", "--cacert"]);
+        command.args(["--endpoints", &endpoint, "--timeout", timeout, "--cacert"]);
         command.arg(path("clients-ca.pem")).args(&flags);
         run(command.args(["kv", "get", "a"])).err
     };
-    assert!(!ask().contains("expired"));
-    let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
-    params.not_after = rcgen::date_time_ymd(2020, 1, 2);
+    assert!(!ask("200ms").contains("expired"));
     let key = KeyPair::from_pem(&std::fs::read_to_string(path("me.key")).unwrap()).unwrap();
-    let expired = params.signed_by(&key, &clients.issuer).unwrap();
-    std::fs::write(path("me.pem"), expired.pem()).unwrap();
-    let said = ask();
+    let expire_at = |end| {
+        let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
+        params.not_after = end;
+        let certificate = params.signed_by(&key, &clients.issuer).unwrap();
+        std::fs::write(path("me.pem"), certificate.pem()).unwrap();
+    };
+    expire_at(rcgen::date_time_ymd(2020, 1, 2));
+    let said = ask("200ms");
     assert!(said.contains("me.pem` expired at 2020-01-02"), "{said}");
+    // This one expires while the command runs.
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap();
+    expire_at(rcgen::date_time_ymd(1970, 1, 1) + now + std::time::Duration::from_secs(2));
+    let said = ask("4s");
+    assert!(said.contains("me.pem` expired at"), "{said}");
 }
