@@ -11,6 +11,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use prost::Message;
 use quorate_client::{Client, ClientOptions};
+use quorate_record::Subject;
 use quorate_types::{GroupName, GroupSpec};
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb};
 use rustix::process::Signal;
@@ -688,12 +689,16 @@ async fn a_large_page_of_the_audit_log_is_refused_while_memory_is_short() {
     limited.cluster.run(&["audit", "on"]).ok();
     limited.cluster.run(&["audit", "record-keys", "k/"]).ok();
     let key = format!("k/{}", "x".repeat(VALUE_BYTES));
-    limited.client.kv().put(key, "").await.unwrap();
+    limited.client.kv().put(key.clone(), "").await.unwrap();
+    // An election or a change of mode may have been recorded first.
+    let about = Subject::Key(key.into());
+    let page = limited.client.read_record(0, 1, Some(&about)).await;
+    let from = page.unwrap().items[0].0;
     let sender = limited.connect().await;
     let deadline = std::time::Instant::now() + Duration::from_secs(240);
     // A slow server may also refuse because it is behind.
     let read = async || {
-        let request = framed(&ReadRecordRequest { from: 2 });
+        let request = framed(&ReadRecordRequest { from });
         let answer = limited.call(&sender, "quorate.v1.Quorate/ReadRecord", request);
         let error = error_of(&answer.await.unwrap());
         assert!(
