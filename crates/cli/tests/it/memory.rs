@@ -690,7 +690,7 @@ async fn a_large_page_of_the_audit_log_is_refused_while_memory_is_short() {
     limited.cluster.run(&["audit", "record-keys", "k/"]).ok();
     let key = format!("k/{}", "x".repeat(VALUE_BYTES));
     limited.client.kv().put(key.clone(), "").await.unwrap();
-    // An election or a change of mode may have been recorded first.
+    // The put's index in the audit log varies: an election or a change of mode may precede it.
     let about = Subject::Key(key.into());
     let page = limited.client.read_record(0, 1, Some(&about)).await;
     let from = page.unwrap().items[0].0;
