@@ -24,10 +24,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::approvals::ApprovalStore;
 use crate::access::permissions::Needs;
-use crate::command::validate;
-use crate::command::{Command, Envelope, RequestKey};
+use crate::command::{Command, Envelope, RequestKey, validate};
 use crate::context::Context;
 use crate::kv::{AuthChange, AuthError, AuthStore, KvCaller, KvError, ROOT, Secret};
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 
@@ -145,7 +145,7 @@ impl State {
     /// or as the caller just did.
     fn has_admin(&self, auth: &AuthStore, caller: &str) -> bool {
         // etcd's API takes any name, but access control accepts only principals.
-        let is_usable = |name| !self.has_planners() || Principal::new(name).is_ok();
+        let is_usable = |name| !self.has(Rule::AdminLockoutChecks) || Principal::new(name).is_ok();
         auth.users().any(|(name, user)| {
             user.roles.contains(ROOT)
                 && (user.password.is_some() || name == caller)
@@ -326,7 +326,7 @@ impl State {
 
     /// A user with a reserved name would lend its rights to strangers, or pass for the servers.
     fn check_new_user(&self, name: &str) -> Result<(), Rejection> {
-        if self.has_planners()
+        if self.has(Rule::ReservedUserNames)
             && [ANONYMOUS, SERVERS].contains(&name)
             && self.auth.user(name).is_none()
         {
@@ -380,7 +380,8 @@ impl State {
             }
             // The servers themselves act as this user.
             let is_needed = name == ROOT && self.auth.is_enabled();
-            let checks_lockout = self.access.is_on || is_needed && self.has_planners();
+            let checks_lockout =
+                self.access.is_on || is_needed && self.has(Rule::AdminLockoutChecks);
             if checks_lockout && (is_needed || !self.has_admin(&auth, caller.as_str())) {
                 return Err(Rejection::NoAdmin);
             }
@@ -407,7 +408,7 @@ impl State {
         auth.change(caller, change).map_err(KvError::from)?;
         match change {
             AuthChange::AddUser { name, .. } => self.check_new_user(name)?,
-            AuthChange::ChangePassword { name, password } if self.has_planners() => {
+            AuthChange::ChangePassword { name, password } if self.has(Rule::PasswordForAnyUser) => {
                 auth.set_password(name, password);
             }
             _ => {}
@@ -421,7 +422,7 @@ impl State {
         }
         if let AuthChange::DeleteUser { name } = change {
             self.access.grants.remove(name);
-            if self.has_planners() {
+            if self.has(Rule::ApprovalsLapse) {
                 Arc::make_mut(&mut self.access.approvals).forget_user(name);
             }
         }

@@ -4,10 +4,10 @@
 use quorate_text::Quantity;
 use quorate_types::{Action, LogIndex, NodeHealth, OperationPacing, Revision, Term};
 
-use crate::command::validate;
-use crate::command::{Command, Envelope, Subcommand};
+use crate::command::{Command, Envelope, Subcommand, validate};
 use crate::context::Context;
 use crate::event::Event;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, Reply, adapt_outcome};
 use crate::sessions::dedup::Recall;
 use crate::state::State;
@@ -103,7 +103,7 @@ impl State {
             self.run_sweep(cx);
             self.run_balance(cx);
             self.settle_all(cx);
-            if self.has_planners() {
+            if self.has(Rule::Planners) {
                 self.revoke_stale_orders(cx);
                 break;
             }

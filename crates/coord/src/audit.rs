@@ -26,12 +26,12 @@ use self::item::{ChangedKey, RecordedItem};
 use crate::access::SERVERS;
 use crate::access::approvals::{AskedChange, Decision, WaitingChange};
 use crate::access::effects::reporting_session;
-use crate::command::validate;
-use crate::command::{Command, Envelope, RequestKey};
+use crate::command::{Command, Envelope, RequestKey, validate};
 use crate::context::Context;
 use crate::event::Event;
 use crate::groups::keys::GROUP_KEYS_PREFIX;
 use crate::kv::{KvCaller, KvChange};
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
@@ -187,7 +187,7 @@ impl State {
     }
 
     pub(crate) fn extend_key_history(&mut self) {
-        if self.has_planners() {
+        if self.has(Rule::KeyHistory) {
             for (member, key) in self.member_keys().clone() {
                 self.key_history_mut().add(member, key);
             }
@@ -204,7 +204,7 @@ impl State {
         }
         let before = self.record.kept_ms;
         if before != kept_ms {
-            if self.has_planners() {
+            if self.has(Rule::RetentionIsRemembered) {
                 Arc::make_mut(&mut self.record).level3.expired_before =
                     self.record_expired_before(self.wall_now());
             }
@@ -242,7 +242,7 @@ impl State {
             self.record.is_on || matches!(command, Command::Access { .. } | Command::Decide { .. });
         if is_recorded && envelope.request != RequestKey::Internal {
             let is_foreign = || {
-                self.has_planners()
+                self.has(Rule::AuditSubjects)
                     && (self.ends_foreign_lease(envelope) || self.reports_for_another(envelope))
             };
             let on = self
@@ -257,7 +257,7 @@ impl State {
     fn subjects_of(&self, command: &Command) -> Option<Vec<Subject>> {
         let mut on = command.governs()?;
         match command {
-            _ if !self.has_planners() => {}
+            _ if !self.has(Rule::AuditSubjects) => {}
             Command::RevokeSession { .. } => on.extend(self.session_subjects(command)),
             Command::AskForMembers { .. } => on.push(Subject::Servers),
             Command::Decide { change, .. } => {
@@ -291,7 +291,7 @@ impl State {
             AskedChange::Command(command) => self.subjects_of(command),
             AskedChange::Members { .. } => None,
         };
-        if !self.has_planners() {
+        if !self.has(Rule::AuditSubjects) {
             return on.unwrap_or_default();
         }
         let mut on = on.unwrap_or_else(|| match &waiting.change {
@@ -380,7 +380,7 @@ impl State {
     /// Records what happened before the command. Any entry can bring a deadline about, so its user
     /// and its trace have no part in that.
     pub(crate) fn record_deadlines(&mut self, cx: &mut Context<'_>, envelope: &Envelope) {
-        if !self.has_planners() {
+        if !self.has(Rule::AuditAttribution) {
             return;
         }
         if self.record.is_on {
@@ -406,14 +406,17 @@ impl State {
         self.note_wall(envelope.wall);
         let (made, order) = (cx.notes.made.take(), cx.notes.order.take());
         let first = made.or_else(|| outcome.and_then(|outcome| ordered(envelope, order, outcome)));
-        let background = cx.notes.background_from.filter(|_| self.has_planners());
+        let background = cx
+            .notes
+            .background_from
+            .filter(|_| self.has(Rule::AuditAttribution));
         let background = background.unwrap_or(cx.events.len());
         let mut found = self.take_noted(cx, first, background);
         let mut unordered = Noted {
             moves: self.moves_in(&cx.events[background..]),
             ..Noted::default()
         };
-        if self.has_planners() && cx.notes.was_on != self.record.is_on {
+        if self.has(Rule::AuditAttribution) && cx.notes.was_on != self.record.is_on {
             // To say who led at a time, a reader needs the gaps, and the leaders after each.
             if let Some(Change::Ordered { on, .. }) = found.changes.first_mut() {
                 on.push(Subject::Servers);
@@ -424,19 +427,19 @@ impl State {
                 found.moves.append(&mut unordered.moves);
             }
         }
-        if self.has_planners() {
+        if self.has(Rule::AuditAttribution) {
             // The keys of groups follow elections, which the command's user may not have ordered.
             let is_of_group =
                 |it: &mut ChangedKey| it.key.starts_with(GROUP_KEYS_PREFIX.as_bytes());
             unordered.keys = found.keys.extract_if(.., is_of_group).collect();
         }
-        let is_own_key = !self.has_planners()
+        let is_own_key = !self.has(Rule::AuditAttribution)
             || matches!(
                 envelope.command,
                 Command::Kv { .. } | Command::RevokeLease { .. }
             );
         let is_order = matches!(found.changes.first(), Some(Change::Ordered { .. }));
-        if self.has_planners() && is_own_key && !is_order && !found.keys.is_empty() {
+        if self.has(Rule::AuditAttribution) && is_own_key && !is_order && !found.keys.is_empty() {
             // The user has changed the keys, and not what else happened, such as the end of a step.
             unordered.changes = std::mem::take(&mut found.changes);
         }
@@ -455,7 +458,7 @@ impl State {
             approvals: Some(approvals),
             ..
         }) = found.changes.first()
-            && self.has_planners()
+            && self.has(Rule::AuditAttribution)
             && cx.notes.was_on == self.record.is_on
         {
             let approver = std::mem::replace(&mut by, approvals.asked_by.clone());
@@ -470,15 +473,15 @@ impl State {
     fn user_of(&self, envelope: &Envelope) -> Principal {
         let user = match &envelope.command {
             Command::Kv { caller, .. } | Command::RevokeLease { caller, .. } => caller.as_ref(),
-            Command::Auth { caller, .. } if self.has_planners() => caller.as_ref(),
+            Command::Auth { caller, .. } if self.has(Rule::AuditAttribution) => caller.as_ref(),
             _ => None,
         };
-        if self.has_planners() && user == Some(&KvCaller::server()) {
+        if self.has(Rule::AuditAttribution) && user == Some(&KvCaller::server()) {
             return servers();
         }
         let named = |user: &str| match Principal::new(user) {
             // etcd's API takes any name, and this user must not pass for `anonymous`.
-            Err(_) if self.has_planners() => {
+            Err(_) if self.has(Rule::AuditAttribution) => {
                 let escaped = String::from_iter(user.escape_default().take(NAME_BYTES_MAX));
                 Principal::new(&escaped).ok()
             }
@@ -492,7 +495,8 @@ impl State {
         let (then, wall) = self.record.clock;
         let is_old = wall.0 == 0 || self.cluster_time.ms_since(then) >= CLOCK_EVERY_MS;
         // Cluster time stands still during an outage.
-        let has_jumped = self.has_planners() && now.0.abs_diff(self.wall_now().0) > CLOCK_ERROR_MS;
+        let has_jumped = self.has(Rule::AuditClockFollowsJumps)
+            && now.0.abs_diff(self.wall_now().0) > CLOCK_ERROR_MS;
         if (is_old || has_jumped) && now > WallTime::default() {
             Arc::make_mut(&mut self.record).clock = (self.cluster_time, now);
         }
@@ -526,7 +530,7 @@ impl State {
         while !changes.is_empty() || !moves.is_empty() || !keys.is_empty() {
             let mut bytes = 0;
             // One order can skip thousands of steps.
-            let mut item = match self.has_planners() {
+            let mut item = match self.has(Rule::SizeLimits) {
                 true => take_some(&mut changes, &mut bytes, |change| match change {
                     Change::Step { what, .. } => what.as_stored().len(),
                     _ => 0,
@@ -534,7 +538,7 @@ impl State {
                 false => std::mem::take(&mut changes),
             };
             let some_keys = take_some(&mut keys, &mut bytes, |it| it.key.len());
-            if !self.has_planners() {
+            if !self.has(Rule::SizeLimits) {
                 bytes = 0; // level 2 gives keys and tenures the whole limit each
             }
             let some = take_some(&mut moves, &mut bytes, |found| found.group.as_str().len());
@@ -654,7 +658,9 @@ fn move_of(state: &State, event: &Event) -> Option<Move> {
         },
         // A holder that obeys a revocation has not left of its own accord.
         Phase::Vacant
-            if *from == Phase::Revoking && *cause == Cause::Released && state.has_planners() =>
+            if *from == Phase::Revoking
+                && *cause == Cause::Released
+                && state.has(Rule::AuditRevocationCause) =>
         {
             let cause = state
                 .group(&tenure.key.group)

@@ -17,7 +17,7 @@ use crate::access::owners::Name;
 use crate::access::permissions::Needs;
 use crate::command::{Envelope, Subcommand, validate};
 use crate::context::Context;
-use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
@@ -127,7 +127,7 @@ pub enum DivergenceCommand {
 
 impl Subcommand for DivergenceCommand {
     fn feature_level(&self) -> FeatureLevel {
-        FEATURE_LEVEL_OF_PLANNERS
+        Rule::Divergences.level()
     }
 
     fn needs(&self) -> Needs<'_> {

@@ -8,8 +8,7 @@
 use quorate_text::{Message, Quantity, Text};
 use quorate_types::FeatureLevel;
 
-use crate::command::validate;
-use crate::command::{Command, Subcommand};
+use crate::command::{Command, Subcommand, validate};
 use crate::context::Context;
 use crate::reply::Outcome;
 use crate::state::State;
@@ -20,20 +19,154 @@ pub const FEATURE_LEVEL_FIRST: FeatureLevel = FeatureLevel(1);
 /// The highest level that this release can follow.
 pub const FEATURE_LEVEL_MAX: FeatureLevel = FeatureLevel(3);
 
-/// The level that has access control.
-pub(crate) const FEATURE_LEVEL_OF_ACCESS: FeatureLevel = FeatureLevel(2);
+/// Declares [`Rule`] from rows of a name and a level.
+macro_rules! rules {
+    ($($(#[$doc:meta])* $rule:ident = $level:literal,)*) => {
+        /// A behaviour that a feature level introduces. Below that level the older one applies,
+        /// because servers of two releases must apply each entry alike.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Rule {
+            $($(#[$doc])* $rule,)*
+        }
 
-/// The level that has members' keys, and votes signed with them.
-pub const FEATURE_LEVEL_OF_KEYS: FeatureLevel = FeatureLevel(2);
+        impl Rule {
+            /// The level that introduces it.
+            #[must_use]
+            pub const fn level(self) -> FeatureLevel {
+                FeatureLevel(match self { $(Self::$rule => $level,)* })
+            }
+        }
+    };
+}
 
-/// The level that has operations.
-pub(crate) const FEATURE_LEVEL_OF_OPERATIONS: FeatureLevel = FeatureLevel(2);
+rules! {
+    /// Roles, approvals and the audit log.
+    AccessControl = 2,
+    /// Servers have keys, and sign their votes.
+    MemberKeys = 2,
+    /// Operations and their agents.
+    Operations = 2,
+    /// Sets of shards.
+    Shards = 2,
 
-/// The level that has shards.
-pub(crate) const FEATURE_LEVEL_OF_SHARDS: FeatureLevel = FeatureLevel(2);
+    /// Shards and operations are planned outside apply. Before, the `level2` modules drive them.
+    Planners = 3,
+    /// Commands, stored labels and audit items have bounds on the memory and time that they take.
+    SizeLimits = 3,
+    /// The cluster's mode, and users' rate limits.
+    OverloadModes = 3,
+    /// The list of diverged writes.
+    Divergences = 3,
+    /// A restore also raises the revision of users and the numbers of waiting changes.
+    RestoreRaisesAllNumbers = 3,
+    /// A forwarded call says how many requests its server had applied, so a late one is refused.
+    GuardedForwards = 3,
+    /// An update of a member is refused if another has changed that member meanwhile.
+    GuardedMemberUpdates = 3,
+    /// A server is removed only when others have copied its audit log.
+    AuditCopies = 3,
+    /// A node with the ephemeral label is forgotten with its session, even if it is cordoned.
+    EphemeralNodes = 3,
 
-/// The level from which shards and operations are planned outside apply.
-pub const FEATURE_LEVEL_OF_PLANNERS: FeatureLevel = FeatureLevel(3);
+    /// A poll counts the answers of known voters. Before, any contender's answer counts.
+    CountedPolls = 3,
+    /// In a poll, the node that is to hand over loses ties.
+    LeavingNodeLosesTies = 3,
+    /// A node that wins a poll despite a pending handover leads for a while before the next try.
+    PollWinnerKeepsLead = 3,
+    /// A node that only a step excludes may be elected if no other is well.
+    LastResort = 3,
+    /// A cordoned or draining node that had to be elected hands over again.
+    ClosedNodeHandsBack = 3,
+    /// With agents, a node that failed to prepare, or exited meanwhile, gets no handover for a while.
+    UnreadyNodesWait = 3,
+    /// A transfer ends a preparing tenure only if a successor is there, and never with agents.
+    TransferAwaitsSuccessor = 3,
+    /// A transfer lapses when the node that it names fails to prepare.
+    FailedTransferLapses = 3,
+    /// A failed transfer from a draining node is tried again.
+    DrainKeepsTransfer = 3,
+    /// A drain's pending handover ends once its node is open again.
+    ReopeningEndsDrain = 3,
+    /// A group whose better contender is full is looked at again when another has cooled down.
+    PreemptionRetries = 3,
+    /// A shard's successor that has named a position must reach the released one.
+    ShardSuccessorCatchesUp = 3,
+
+    /// Shards may have replica sets.
+    ReplicaSets = 3,
+    /// A node deletes a copy only by an order that names it.
+    ExplicitDeletions = 3,
+    /// Hosts that keep losing their sessions are replaced.
+    FlappingHosts = 3,
+    /// A host's return causes a placement of all its sets.
+    ReturnPlacesAllSets = 3,
+    /// A change of a set leaves its shards' other settings alone.
+    ShardsKeepOwnSettings = 3,
+    /// Moves, splits and merges are refused where they could not finish.
+    ReshardingChecks = 3,
+    /// The new half of a split gets no leader until the nodes of its parent know of the split.
+    SplitAwaitsNodes = 3,
+
+    /// Agents are remembered with their nodes' health, also while they are away.
+    NodeHealth = 3,
+    /// Operations keep their steps' times, output and skips. The audit log omits the output.
+    StepRecords = 3,
+    /// A reported step, or its undo, is over only when its node is back.
+    StepAwaitsNode = 3,
+    /// A step's drain passes to another step that needs it.
+    StepsShareDrains = 3,
+    /// A node that had to follow for a step may lead again once the step is reported.
+    BarEndsWithReport = 3,
+    /// An operation on a shard excludes its split or merge, and the other way round.
+    OperationsExcludeResharding = 3,
+
+    /// A role counts for as long as a node leads, hosts or runs steps by it.
+    NodeRoles = 3,
+    /// The names of nodes and agents belong to their first user.
+    NameOwners = 3,
+    /// A key may be attached to another user's lease only if that user may write it.
+    LeaseOwners = 3,
+    /// Orders about shards need a role for their set only. Refusals name no other team's groups.
+    TeamScopes = 3,
+    /// A change of the members that adds a voter needs the approvals for reshaping.
+    MemberChangesByEffect = 3,
+    /// No new user may be called like anonymous callers, or like the servers.
+    ReservedUserNames = 3,
+    /// A user who was added without a password can be given one.
+    PasswordForAnyUser = 3,
+    /// `root` keeps its role while authentication is on, and only usable names count as admins.
+    AdminLockoutChecks = 3,
+    /// A command needs the approvals of all its effects, not only of the action that it names.
+    ApprovalsByEffect = 3,
+    /// Waiting changes and approvals lapse with their users, or with what they were asked about.
+    ApprovalsLapse = 3,
+    /// An operation waits for approvals only if all its commands can be shown.
+    ApprovalsShowCommands = 3,
+
+    /// An audit item holds only what its user did. The rest is recorded under the servers' name.
+    AuditAttribution = 3,
+    /// Audit items name the nodes and users that a command refers to by a number.
+    AuditSubjects = 3,
+    /// A revoked tenure that is released is recorded with the cause of its revocation.
+    AuditRevocationCause = 3,
+    /// The audit log's clock follows jumps of the wall clock at once.
+    AuditClockFollowsJumps = 3,
+    /// Servers record denied calls, snapshot downloads and transfers of their leader.
+    ServerAuditItems = 3,
+    /// All keys that the servers have had are kept, with their endorsements.
+    KeyHistory = 3,
+    /// A longer retention does not make deleted audit items count as missing.
+    RetentionIsRemembered = 3,
+}
+
+impl Rule {
+    /// Whether it is in force at a level.
+    #[must_use]
+    pub fn holds_at(self, level: FeatureLevel) -> bool {
+        level >= self.level()
+    }
+}
 
 /// The format byte for the contents of a feature level: of log entries, peer messages, snapshots,
 /// and the stored state that is digested.
@@ -57,17 +190,17 @@ impl Command {
             // A server that cannot follow the new level must not read past this entry.
             Self::RaiseFeatureLevel { level } => *level,
             Self::Access { .. } | Self::AskForMembers { .. } | Self::Decide { .. } => {
-                FEATURE_LEVEL_OF_ACCESS
+                Rule::AccessControl.level()
             }
-            Self::MemberKeys { .. } | Self::Elected { .. } => FEATURE_LEVEL_OF_KEYS,
+            Self::MemberKeys { .. } | Self::Elected { .. } => Rule::MemberKeys.level(),
             Self::StartOperation { .. }
             | Self::SteerOperation { .. }
             | Self::OfferSteps { .. }
-            | Self::ReportStep { .. } => FEATURE_LEVEL_OF_OPERATIONS,
+            | Self::ReportStep { .. } => Rule::Operations.level(),
             Self::CreateShards { .. }
             | Self::SteerShards { .. }
             | Self::HostShards { .. }
-            | Self::ShardMerged { .. } => FEATURE_LEVEL_OF_SHARDS,
+            | Self::ShardMerged { .. } => Rule::Shards.level(),
             Self::Shards(command) => command.feature_level(),
             Self::Operations(command) => command.feature_level(),
             Self::Names(command) => command.feature_level(),
@@ -123,10 +256,10 @@ impl State {
         text
     }
 
-    /// Whether feature level 3 is in force.
+    /// Whether a rule is in force.
     #[must_use]
-    pub fn has_planners(&self) -> bool {
-        self.feature_level >= FEATURE_LEVEL_OF_PLANNERS
+    pub fn has(&self, rule: Rule) -> bool {
+        rule.holds_at(self.feature_level)
     }
 
     pub(crate) fn raise_feature_level(
@@ -136,12 +269,12 @@ impl State {
     ) -> Outcome {
         validate::at_most(Quantity::FeatureLevel, level.0, FEATURE_LEVEL_MAX.0)?;
         // It never falls: an earlier leader's raise may be applied after a later one's.
-        let had_planners = self.has_planners();
+        let had_planners = self.has(Rule::Planners);
         self.note_feature_level(level);
-        if self.has_planners() && !had_planners {
+        if self.has(Rule::Planners) && !had_planners {
             self.adopt_operations(cx);
         }
-        if self.has_planners() {
+        if self.has(Rule::Planners) {
             self.retire_level2_timers(cx);
             self.claim_live_names();
             self.extend_key_history();

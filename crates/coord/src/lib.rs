@@ -52,10 +52,7 @@ pub use groups::loss::BlockedGroup;
 pub use groups::spread::SPREAD_DRAINS_MAX;
 pub use groups::standing::{DirectiveCursor, Place, Standing};
 pub use groups::tally::PollBlock;
-pub use level::{
-    FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_OF_KEYS, FEATURE_LEVEL_OF_PLANNERS,
-    format_of,
-};
+pub use level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, Rule, format_of};
 pub use members::Election;
 pub use operations::actions::{OperationAction, OperationActionKind};
 pub use operations::agents::{Agent, KnownAgent, Outage};

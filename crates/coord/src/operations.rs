@@ -34,6 +34,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::basis::Steered;
 use crate::context::Context;
+use crate::level::Rule;
 use crate::operations::agents::{Agent, KnownAgent};
 use crate::operations::progress::{OperationProgress, StepRecord};
 use crate::operations::steps::{StepMut, Steps};
@@ -342,7 +343,7 @@ impl State {
     fn limit_label(&self, plan: &OperationPlan, node: &NodeName) -> Option<&String> {
         let (label, _) = plan.limits.per_label.as_ref()?;
         let value = self.operations.agents.get(node)?.labels.get(label);
-        value.filter(|it| it.len() <= NAME_BYTES_MAX || !self.has_planners())
+        value.filter(|it| it.len() <= NAME_BYTES_MAX || !self.has(Rule::SizeLimits))
     }
 
     /// Marks the operations as changed, which wakes their agents.
@@ -400,7 +401,7 @@ impl State {
         let (skipped, undoes) = (found.steps_skipped(), found.undoes);
         let what = if found.progress.is_cancelled {
             Message::OperationCancelled { operation, title }
-        } else if skipped > 0 && self.has_planners() {
+        } else if skipped > 0 && self.has(Rule::StepRecords) {
             Message::OperationEndedWithSkips {
                 operation,
                 title,

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::permissions::Needs;
 use crate::command::{Envelope, Subcommand, validate};
 use crate::context::Context;
-use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::level::Rule;
 use crate::reply::Outcome;
 use crate::state::State;
 
@@ -147,7 +147,7 @@ pub enum OverloadCommand {
 
 impl Subcommand for OverloadCommand {
     fn feature_level(&self) -> FeatureLevel {
-        FEATURE_LEVEL_OF_PLANNERS
+        Rule::OverloadModes.level()
     }
 
     fn needs(&self) -> Needs<'_> {

@@ -9,6 +9,7 @@ use quorate_types::{ClusterTime, Revision, SessionId, WallTime};
 
 use crate::command::Command;
 use crate::context::Context;
+use crate::level::Rule;
 use crate::operations::command::OperationCommand;
 use crate::reply::{Outcome, Reply};
 use crate::shards::command::ShardCommand;
@@ -82,7 +83,7 @@ impl State {
     /// Whether the planners have anything to look at.
     #[must_use]
     pub fn needs_planning(&self) -> bool {
-        self.has_planners()
+        self.has(Rule::Planners)
             && (self.shard_sets().next().is_some()
                 || !self.operations.is_idle()
                 || self.sessions_in_doubt().next().is_some())

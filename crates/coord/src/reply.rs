@@ -8,6 +8,7 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::kv::{AuthError, KvError, KvOpReply};
+use crate::level::Rule;
 use crate::state::State;
 
 /// How much of a label a message repeats.
@@ -380,7 +381,7 @@ pub(crate) fn excerpt(label: &str) -> String {
 impl State {
     /// The [`excerpt`] for a refusal. Level 2 stores the whole label.
     pub(crate) fn excerpt(&self, label: &str) -> String {
-        match self.has_planners() {
+        match self.has(Rule::SizeLimits) {
             true => excerpt(label),
             false => label.to_owned(),
         }

@@ -35,6 +35,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::groups::GroupId;
+use crate::level::Rule;
 use crate::reply::Rejection;
 use crate::shards::flapping::HostLosses;
 use crate::shards::index::Index;
@@ -467,7 +468,7 @@ impl State {
 
             let Some(own) = own else {
                 // Level 2 keeps no orders, so there the absence has to do.
-                let is_ordered = !self.has_planners()
+                let is_ordered = !self.has(Rule::ExplicitDeletions)
                     || shard.replica_on(node).is_none()
                         && (self.shards.removed.get(&id)).is_some_and(|it| it.contains(node));
                 if is_ordered && !self.shards.sets[&shard.set].is_restored {
@@ -517,7 +518,7 @@ impl State {
             false => store.moving.remove(&id),
         };
         cx.changed = true;
-        if self.has_planners() {
+        if self.has(Rule::ExplicitDeletions) {
             self.direct_changes(cx, id, &before);
         }
     }

@@ -21,9 +21,7 @@ use crate::groups::voters::PollMemories;
 use crate::groups::{GroupId, GroupStore};
 use crate::kv::commands::{ALARMS_MAX, Alarms};
 use crate::kv::{AuthStore, KvStore};
-use crate::level::{
-    FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_OF_ACCESS, FEATURE_LEVEL_OF_PLANNERS,
-};
+use crate::level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, Rule};
 use crate::members::MemberStore;
 use crate::operations::OperationStore;
 use crate::overload::Overload;
@@ -53,19 +51,19 @@ pub(crate) struct Image {
 
 impl Serialize for Image {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let has_access = self.first.feature_level >= FEATURE_LEVEL_OF_ACCESS;
-        let has_planners = self.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS;
+        let has_level2 = Rule::AccessControl.holds_at(self.first.feature_level);
+        let has_level3 = Rule::Planners.holds_at(self.first.feature_level);
         let mut parts =
-            to.serialize_tuple(1 + 5 * usize::from(has_access) + 8 * usize::from(has_planners))?;
+            to.serialize_tuple(1 + 5 * usize::from(has_level2) + 8 * usize::from(has_level3))?;
         parts.serialize_element(&self.first)?;
-        if has_access {
+        if has_level2 {
             parts.serialize_element(&self.access)?;
             parts.serialize_element(&self.members)?;
             parts.serialize_element(&self.record)?;
             parts.serialize_element(&self.operations)?;
             parts.serialize_element(&self.shards)?;
         }
-        if has_planners {
+        if has_level3 {
             parts.serialize_element(&self.shards.level3_part())?;
             parts.serialize_element(&self.polls)?;
             parts.serialize_element(&self.access.level3_part())?;
@@ -104,14 +102,14 @@ impl<'de> Deserialize<'de> for Image {
                     overload: Arc::default(),
                     divergences: Arc::default(),
                 };
-                if image.first.feature_level >= FEATURE_LEVEL_OF_ACCESS {
+                if Rule::AccessControl.holds_at(image.first.feature_level) {
                     image.access = parts.next_element()?.ok_or_else(|| missing(1))?;
                     image.members = parts.next_element()?.ok_or_else(|| missing(2))?;
                     image.record = parts.next_element()?.ok_or_else(|| missing(3))?;
                     image.operations = parts.next_element()?.ok_or_else(|| missing(4))?;
                     image.shards = parts.next_element()?.ok_or_else(|| missing(5))?;
                 }
-                if image.first.feature_level >= FEATURE_LEVEL_OF_PLANNERS {
+                if Rule::Planners.holds_at(image.first.feature_level) {
                     let part = parts.next_element()?.ok_or_else(|| missing(6))?;
                     Arc::make_mut(&mut image.shards).load_level3_part(part);
                     image.polls = parts.next_element()?.ok_or_else(|| missing(7))?;
@@ -295,7 +293,7 @@ impl State {
         let has_session = |id| self.session(id).is_some();
         self.operations.check(has_session)?;
         self.shards.check(|id| self.group_by(*id).is_some())?;
-        let has_level = self.feature_level >= FEATURE_LEVEL_OF_ACCESS;
+        let has_level = Rule::AccessControl.holds_at(self.feature_level);
         ensure(has_level || self.access.is_unused(), || {
             "access control is used below its feature level".into()
         })?;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_consensus::{Body, Message, Output as Order, Role};
-use quorate_coord::{Command, Envelope, FEATURE_LEVEL_OF_KEYS};
+use quorate_coord::{Command, Envelope, Rule};
 use quorate_keys::{PublicKey, Signature, Vote};
 use quorate_types::{LogIndex, ReplicaId, Term, Time};
 
@@ -47,7 +47,7 @@ pub(crate) struct KeysHeard {
 
 impl Replica {
     fn can_sign(&self) -> bool {
-        self.state.feature_level() >= FEATURE_LEVEL_OF_KEYS
+        self.state.has(Rule::MemberKeys)
     }
 
     /// How many relayed votes were refused, because nobody signed them.
@@ -84,10 +84,10 @@ impl Replica {
     fn can_all_sign(&self) -> bool {
         let level = self.level_logged().max(self.state.feature_level());
         let voters = self.consensus.configuration().voters();
-        level >= FEATURE_LEVEL_OF_KEYS
+        Rule::MemberKeys.holds_at(level)
             && voters
                 .into_iter()
-                .all(|voter| self.levels.may_support(voter, FEATURE_LEVEL_OF_KEYS))
+                .all(|voter| self.levels.may_support(voter, Rule::MemberKeys.level()))
     }
 
     /// The newest keys in the log, committed or not, or else in the state.

@@ -199,7 +199,7 @@ impl Request {
             Self::ChangeMembers { change, .. }
                 if matches!(**change, MemberChange::UpdateIfUnchanged { .. }) =>
             {
-                quorate_coord::FEATURE_LEVEL_OF_PLANNERS
+                quorate_coord::Rule::GuardedMemberUpdates.level()
             }
             Self::KeepAlive { .. }
             | Self::Read

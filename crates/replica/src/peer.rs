@@ -1,7 +1,7 @@
 //! Messages between replicas: those of the consensus protocol, and calls forwarded to the leader.
 
 use quorate_consensus::{LogPosition, Message};
-use quorate_coord::{Envelope, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_OF_KEYS};
+use quorate_coord::{Envelope, FEATURE_LEVEL_FIRST, Rule};
 use quorate_keys::{PublicKey, Signature};
 use quorate_types::{FeatureLevel, LogIndex, ReplicaId, SessionKey, Term};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -270,20 +270,20 @@ impl PeerMessage {
                 levels.max().unwrap_or(FEATURE_LEVEL_FIRST)
             }
             Self::Relayed { message, .. } => message.feature_level(),
-            Self::ForwardAfter { .. }
-            | Self::AskForRecord {
+            Self::ForwardAfter { .. } => Rule::GuardedForwards.level(),
+            Self::AskForRecord {
                 part: RecordPart::Copied,
                 ..
             }
             | Self::Record {
                 part: RecordPart::Copied,
                 ..
-            } => quorate_coord::FEATURE_LEVEL_OF_PLANNERS,
+            } => Rule::AuditCopies.level(),
             Self::AskForVote { .. }
             | Self::Vote { .. }
             | Self::Key(_)
             | Self::AskForRecord { .. }
-            | Self::Record { .. } => FEATURE_LEVEL_OF_KEYS,
+            | Self::Record { .. } => Rule::MemberKeys.level(),
             Self::Consensus(_)
             | Self::Answers { .. }
             | Self::HeardLately { .. }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_consensus::{Body, Entry, Message, Payload, PeerState, Role};
-use quorate_coord::{Command, Envelope, FEATURE_LEVEL_OF_KEYS, HISTORY_MAX};
+use quorate_coord::{Command, Envelope, HISTORY_MAX, Rule};
 use quorate_replica::{AppliedEntry, Input, PeerMessage, Request};
 
 use quorate_types::Term;
@@ -154,7 +154,7 @@ impl World {
         self.checkers.votes.on_leader(
             replica_id(server),
             &consensus.entries(first, first)[0],
-            replica.state().feature_level() >= FEATURE_LEVEL_OF_KEYS,
+            replica.state().has(Rule::MemberKeys),
             consensus.configuration(),
             &keys,
         )

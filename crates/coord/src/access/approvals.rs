@@ -17,9 +17,9 @@ use serde::{Deserialize, Serialize};
 use crate::access::EVERYWHERE;
 use crate::access::basis::Steered;
 use crate::audit::details::check_commands_are_shown;
-use crate::command::validate;
-use crate::command::{Command, Envelope, RequestKey};
+use crate::command::{Command, Envelope, RequestKey, validate};
 use crate::context::Context;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 
@@ -265,7 +265,7 @@ impl State {
 
     /// Drops the orders about an operation or a set that wait for approvals.
     pub(crate) fn drop_waiting_orders(&mut self, steered: Steered<'_>) {
-        if self.has_planners() && !self.access.approvals.waiting.is_empty() {
+        if self.has(Rule::ApprovalsLapse) && !self.access.approvals.waiting.is_empty() {
             let waiting = &mut Arc::make_mut(&mut self.access.approvals).waiting;
             waiting.retain(|_, it| it.change.command().and_then(Steered::by) != Some(steered));
         }
@@ -292,7 +292,7 @@ impl State {
             },
             command => {
                 // What would be refused in the end is refused at once.
-                if self.has_planners() {
+                if self.has(Rule::ApprovalsShowCommands) {
                     check_commands_are_shown(command)?;
                 }
                 let mut events = Vec::new();
@@ -306,7 +306,9 @@ impl State {
             .waiting_changes(now)
             .filter(|(number, it)| self.has_lapsed(*number, it, envelope.wall));
         let lapsed: BTreeSet<_> = lapsed.map(|(number, _)| number).collect();
-        let basis = self.has_planners().then(|| self.basis_of(&change));
+        let basis = self
+            .has(Rule::ApprovalsLapse)
+            .then(|| self.basis_of(&change));
         let store = Arc::make_mut(&mut self.access.approvals);
         store
             .waiting
@@ -392,7 +394,9 @@ impl State {
         }
         // The name may be another team's.
         let may_name = |it: &&str| {
-            it.is_empty() || !self.has_planners() || self.allow(user, Action::View, on).is_ok()
+            it.is_empty()
+                || !self.has(Rule::TeamScopes)
+                || self.allow(user, Action::View, on).is_ok()
         };
         Err(Rejection::Denied {
             caller: user.clone(),
@@ -433,7 +437,7 @@ impl State {
                 let valid = self.valid_approvers(&waiting);
                 let missing = waiting.missing(valid.len());
                 if missing == 0 {
-                    if self.has_planners() {
+                    if self.has(Rule::ApprovalsLapse) {
                         waiting.approved_by = valid;
                     }
                     return self.make(cx, term, envelope, number, waiting, decision);
@@ -495,7 +499,7 @@ impl State {
         waiting: WaitingChange,
         decision: &Decision,
     ) -> Outcome {
-        let made = (cx.notes.was_on || self.has_planners())
+        let made = (cx.notes.was_on || self.has(Rule::AuditAttribution))
             .then(|| self.approved(number, &waiting, decision));
         let members = match waiting.change {
             AskedChange::Members { action, change, .. } => {

@@ -9,6 +9,7 @@ use super::AccessChange;
 use super::approvals::{AskedChange, WaitingChange};
 use super::permissions::{Needs, common_prefix};
 use crate::command::{Command, Envelope, RequestKey};
+use crate::level::Rule;
 use crate::operations::command::OperationCommand;
 use crate::shards::command::ShardCommand;
 use crate::state::State;
@@ -80,7 +81,7 @@ impl State {
     /// get their effect from a short deadline.
     pub(crate) fn handover_deadline_ms(&self, spec: &GroupSpec) -> u64 {
         let is_protected = is_abrupt(spec)
-            && self.has_planners()
+            && self.has(Rule::ApprovalsByEffect)
             && self.approval_rule(Action::ForcedTransfer).is_some();
         match is_protected {
             true => HANDOVER_MS_MIN,
@@ -124,7 +125,7 @@ impl State {
     /// begun when it was asked for.
     #[must_use]
     pub fn current_rule(&self, waiting: &WaitingChange) -> ApprovalRule {
-        let cuts = self.has_planners()
+        let cuts = self.has(Rule::ApprovalsByEffect)
             && waiting.action != Action::ForcedTransfer
             && matches!(&waiting.change, AskedChange::Command(it) if self.may_cut_tenure(it));
         let further = self.approval_rule(Action::ForcedTransfer).filter(|_| cuts);
@@ -138,7 +139,7 @@ impl State {
     fn side_effects(&self, envelope: &Envelope) -> Vec<Action> {
         let only_if = |holds: bool, action: Action| Vec::from_iter(holds.then_some(action));
         match &envelope.command {
-            _ if !self.has_planners() => Vec::new(),
+            _ if !self.has(Rule::ApprovalsByEffect) => Vec::new(),
             Command::Access {
                 change: AccessChange::Disable,
             } => Action::approvable().collect(),

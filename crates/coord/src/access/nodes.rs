@@ -11,6 +11,7 @@ use super::{ANONYMOUS, AccessChange};
 use crate::command::Command;
 use crate::context::Context;
 use crate::kv::AuthChange;
+use crate::level::Rule;
 use crate::sessions::Session;
 use crate::state::State;
 
@@ -37,7 +38,7 @@ impl Command {
 impl State {
     /// A session from before access control keeps its groups until a user adopts it, or it expires.
     fn is_unrestricted(&self, user: &Principal) -> bool {
-        !self.access.is_on || !self.has_planners() || user.as_str() == ANONYMOUS
+        !self.access.is_on || !self.has(Rule::NodeRoles) || user.as_str() == ANONYMOUS
     }
 
     /// Whether a user's nodes may lead and host the groups with this prefix.

@@ -11,7 +11,7 @@ use super::permissions::Needs;
 use super::{ANONYMOUS, AccessStore, EVERYWHERE, denied};
 use crate::command::{Envelope, Subcommand};
 use crate::context::Context;
-use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
@@ -86,7 +86,7 @@ pub enum NameCommand {
 
 impl Subcommand for NameCommand {
     fn feature_level(&self) -> FeatureLevel {
-        FEATURE_LEVEL_OF_PLANNERS
+        Rule::NameOwners.level()
     }
 
     fn needs(&self) -> Needs<'_> {
@@ -164,7 +164,7 @@ impl State {
     #[must_use]
     pub fn is_ownerless(&self, session: SessionKey) -> bool {
         self.access.is_on
-            && self.has_planners()
+            && self.has(Rule::NameOwners)
             && self
                 .live(session)
                 .is_some_and(|it| it.principal.as_str() == ANONYMOUS)
@@ -173,7 +173,7 @@ impl State {
     /// Makes sessions ownerless if their certificate names no user. Such a client logs in with a
     /// password once access control is on, and then adopts its session.
     pub(super) fn disown_sessions_of_strangers(&mut self) {
-        if !self.has_planners() {
+        if !self.has(Rule::NameOwners) {
             return;
         }
         let nobody = Principal::new(ANONYMOUS).expect("the name is well formed");
@@ -223,7 +223,7 @@ impl State {
 
     /// A user begins to use a name, and owns it from here on.
     pub(crate) fn claim_name(&mut self, name: Name, user: &Principal) {
-        if !self.access.is_on || !self.has_planners() || user.as_str() == ANONYMOUS {
+        if !self.access.is_on || !self.has(Rule::NameOwners) || user.as_str() == ANONYMOUS {
             return;
         }
         let now = self.cluster_time;

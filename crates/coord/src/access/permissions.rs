@@ -5,6 +5,7 @@ use quorate_types::{
 };
 
 use crate::command::{Command, Subcommand};
+use crate::level::Rule;
 use crate::shards::command::ShardCommand;
 use crate::state::State;
 
@@ -141,7 +142,7 @@ impl State {
     /// From level 3 on, a command about shards takes the role `operator` for just this prefix.
     pub(super) fn shard_scope(&self, command: &Command) -> Option<String> {
         match command {
-            _ if !self.has_planners() => None,
+            _ if !self.has(Rule::TeamScopes) => None,
             Command::CreateShards { set, .. } => Some(format!("{set}/")),
             Command::SteerShards { order } => Some(self.order_scope(order)),
             Command::Shards(ShardCommand::AcceptLoss { name, .. }) => Some(self.scope_of(name)),

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::permissions::Needs;
 use crate::command::{Envelope, Subcommand};
 use crate::context::Context;
-use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::level::Rule;
 use crate::reply::Outcome;
 use crate::state::State;
 
@@ -35,7 +35,7 @@ pub enum AuditCommand {
 
 impl Subcommand for AuditCommand {
     fn feature_level(&self) -> FeatureLevel {
-        FEATURE_LEVEL_OF_PLANNERS
+        Rule::ServerAuditItems.level()
     }
 
     fn needs(&self) -> Needs<'_> {

@@ -9,6 +9,7 @@ use quorate_types::SessionId;
 use crate::command::{Command, Envelope, Subcommand};
 use crate::kv::effort::{key_effort, sum_up_to};
 use crate::kv::{KvCaller, KvOp};
+use crate::level::Rule;
 use crate::state::State;
 
 /// Asking this many roles for a right takes as long as visiting a key.
@@ -26,7 +27,7 @@ impl State {
         let planned = if is_planned { self.shards().count() } else { 0 };
         // At level 2, each change may let any moving shard go on.
         let is_kv = matches!(envelope.command, Command::Kv { .. });
-        let moving = if is_kv || self.has_planners() {
+        let moving = if is_kv || self.has(Rule::Planners) {
             0
         } else {
             self.shards_moving()

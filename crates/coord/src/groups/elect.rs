@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::groups::group::{Contender, Cooldown, Criterion, Group};
 use crate::groups::tally::Electorate;
+use crate::level::Rule;
 use crate::operations::condition::Condition;
 use crate::sessions::Node;
 use crate::state::State;
@@ -387,7 +388,7 @@ impl State {
     /// stays electable, because the leader may die.
     fn unready_until(&self, group: &Group, cooldown: &Cooldown) -> Option<ClusterTime> {
         let round = (group.spec.prepare_deadline_ms).saturating_mul(group.contenders.len() as u64);
-        (cooldown.strict && self.has_planners() && self.has_agents(group)).then(|| {
+        (cooldown.strict && self.has(Rule::UnreadyNodesWait) && self.has_agents(group)).then(|| {
             cooldown
                 .until
                 .plus_ms(round.max(group.spec.cooldown_max_ms))

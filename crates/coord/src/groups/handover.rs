@@ -7,6 +7,7 @@ use crate::groups::GroupId;
 use crate::groups::elect::{Bid, best};
 use crate::groups::group::{Criterion, Group, Pending, PendingKind, Successor};
 use crate::groups::rare::RareMap;
+use crate::level::Rule;
 use crate::operations::condition::Condition;
 use crate::state::State;
 
@@ -42,7 +43,7 @@ impl State {
         // Reopening a node calls off only the handovers of groups that it holds at that moment.
         // If a poll has elected it since, that handover is still pending.
         let from = pending.from.as_ref().and_then(|it| self.node(it));
-        if self.has_planners()
+        if self.has(Rule::ReopeningEndsDrain)
             && pending.kind == PendingKind::NodeDrain
             && from.is_some_and(|it| it.admission == NodeAdmission::Open)
         {
@@ -274,8 +275,8 @@ impl State {
         let merges = self.merges(id);
         // On a draining node the transfer also serves as the drain's handover, so it is kept.
         let node = tenure.node.as_ref().and_then(|it| self.node(it));
-        let is_drained =
-            self.has_planners() && node.is_some_and(|it| it.admission == NodeAdmission::Draining);
+        let is_drained = self.has(Rule::DrainKeepsTransfer)
+            && node.is_some_and(|it| it.admission == NodeAdmission::Draining);
         self.transition(cx, id, Phase::Active, cause, |group| {
             let pause = retry_pause_ms(&group.spec);
             // No voluntary handover right after a failed attempt, or leadership would oscillate.
@@ -317,7 +318,7 @@ impl State {
         let group = self.by_id(id);
         let until = self.cluster_time.plus_ms(retry_pause_ms(&group.spec));
         let from = group.pending.as_ref().and_then(|it| it.from.as_ref());
-        if self.has_planners() && from == Some(winner) {
+        if self.has(Rule::PollWinnerKeepsLead) && from == Some(winner) {
             self.edit(id, |group| {
                 group
                     .pending
@@ -348,7 +349,7 @@ impl State {
     /// the last writes of a holder that named no position.
     fn needs_poll_after_release(&self, group: &Group) -> bool {
         self.has_replica_set(group.id)
-            || self.has_planners() && group.is_freshest() && !group.has_complete_release()
+            || self.has(Rule::CountedPolls) && group.is_freshest() && !group.has_complete_release()
     }
 
     /// Elects the successor after the release. False if it cannot lead, or must be polled.
@@ -374,7 +375,8 @@ impl State {
         }
         // A shard's successor that has named a position must reach the released one, whatever the
         // policy.
-        let has_position = self.has_planners() && self.is_shard(id) && heir.ready.is_some();
+        let has_position =
+            self.has(Rule::ShardSuccessorCatchesUp) && self.is_shard(id) && heir.ready.is_some();
         let prepares = !is_ready && (group.is_prepared_for() || has_position);
         let Ok(bid) = self.bid(group, heir.session, contender, prepares) else {
             return false;

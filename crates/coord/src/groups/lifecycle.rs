@@ -15,8 +15,6 @@ use quorate_types::{
 
 use crate::context::Context;
 use crate::event::{Event, SharedDirective};
-use crate::groups::GroupId;
-use crate::groups::contract;
 use crate::groups::depose::reports_to_keep;
 use crate::groups::elect::Bid;
 use crate::groups::footprint::Changed;
@@ -25,6 +23,8 @@ use crate::groups::group::{
     Tenure,
 };
 use crate::groups::rare::RareMap;
+use crate::groups::{GroupId, contract};
+use crate::level::Rule;
 use crate::state::State;
 
 /// How often the new half of a split checks whether it may elect a leader.
@@ -216,9 +216,10 @@ impl State {
         let now = self.cluster_time;
         self.note_voters(id);
         self.note_release(id, cause);
-        let orders_lapse = self.has_planners();
-        let closing_fails =
-            cause == Cause::Closed && self.has_planners() && self.has_agents(self.by_id(id));
+        let orders_lapse = self.has(Rule::FailedTransferLapses);
+        let closing_fails = cause == Cause::Closed
+            && self.has(Rule::UnreadyNodesWait)
+            && self.has_agents(self.by_id(id));
         let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);
@@ -396,7 +397,7 @@ impl State {
             None => {
                 let is_in_step =
                     (self.contending_nodes(group)).any(|it| self.is_drained_by_step(it));
-                let again = (self.has_planners() && is_in_step)
+                let again = (self.has(Rule::LastResort) && is_in_step)
                     .then(|| self.cluster_time.plus_ms(STEP_CHECK_MS));
                 let wake = self.cooldown_end(group).into_iter().chain(again).min();
                 self.set_wake(id, wake);
@@ -426,7 +427,7 @@ impl State {
             && self
                 .choose(group, group.is_prepared_for(), group.holder())
                 .is_some_and(|(bid, _)| !bid.last)
-            && !(self.has_planners() && self.has_agents(group))
+            && !(self.has(Rule::TransferAwaitsSuccessor) && self.has_agents(group))
         {
             self.end_tenure(cx, id, Cause::Ordered, None);
         }

@@ -10,6 +10,7 @@ use crate::event::Event;
 use crate::groups::GroupId;
 use crate::groups::elect::Exclusion;
 use crate::groups::group::{Criterion, Group, Pending, PendingKind};
+use crate::level::Rule;
 use crate::operations::condition::Condition;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
@@ -119,7 +120,8 @@ impl State {
         cx.dirty.insert(id);
         match (phase, mode) {
             // Settling ends the tenure if there is a successor.
-            (Phase::Preparing, TransferMode::Handover) if self.has_planners() => {}
+            (Phase::Preparing, TransferMode::Handover)
+                if self.has(Rule::TransferAwaitsSuccessor) => {}
             (Phase::Polling | Phase::Preparing, _) => self.end_tenure(cx, id, Cause::Ordered, None),
             (Phase::Active | Phase::Draining, TransferMode::Force) => {
                 self.revoke_tenure(cx, id, Cause::Ordered);
@@ -278,7 +280,7 @@ impl State {
             return;
         };
         let (name, admission) = (node.spec.name.clone(), node.admission);
-        if self.has_planners()
+        if self.has(Rule::ClosedNodeHandsBack)
             && admission != NodeAdmission::Open
             && (is_for_data || admission == NodeAdmission::Draining)
             && self.drain_one(cx, id, &name)

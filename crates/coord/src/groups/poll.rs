@@ -11,6 +11,7 @@ use crate::groups::elect::{Bid, best};
 use crate::groups::group::{Criterion, Group, GroupBody};
 use crate::groups::lifecycle::activate;
 use crate::groups::rare::RareMap;
+use crate::level::Rule;
 use crate::state::State;
 
 impl State {
@@ -29,7 +30,7 @@ impl State {
             "{:?} is polled without contenders",
             group.key
         );
-        if self.has_planners() {
+        if self.has(Rule::CountedPolls) {
             let memory = self.poll_memory_mut(id);
             memory.answers.clear();
             if !std::mem::take(&mut memory.repeats) {
@@ -84,7 +85,7 @@ impl State {
             return;
         }
         let is_last = tenure.asked.len() == 1;
-        if self.has_planners() {
+        if self.has(Rule::CountedPolls) {
             self.note_poll_changed(id);
         }
         if is_last {
@@ -104,7 +105,7 @@ impl State {
     /// Elects if enough contenders have answered. If not, starts another round at the deadline.
     pub(super) fn settle_poll(&mut self, cx: &mut Context<'_>, id: GroupId, at_deadline: bool) {
         let group = self.by_id(id);
-        let elected = match self.has_planners() {
+        let elected = match self.has(Rule::CountedPolls) {
             true => self.decide_poll(group, at_deadline).ok(),
             false => self.decide_poll_at_level2(group, at_deadline),
         };
@@ -114,7 +115,7 @@ impl State {
                 self.elect_polled(cx, id, &bid, criterion, false);
             }
             None if at_deadline => {
-                if self.has_planners() {
+                if self.has(Rule::CountedPolls) {
                     self.poll_memory_mut(id).repeats = true;
                 }
                 self.end_tenure(cx, id, Cause::Overdue, None);
@@ -127,7 +128,7 @@ impl State {
         let asked = self.tenure_of(id).0.asked.iter();
         let silent = asked.filter(|(_, answer)| at_deadline && answer.is_none());
         let silent = silent.map(|(session, _)| *session).collect();
-        if self.has_planners() {
+        if self.has(Rule::CountedPolls) {
             self.poll_memory_mut(id).silent = silent;
         }
     }
@@ -181,7 +182,7 @@ impl State {
             .values()
             .flatten()
             .any(|at| at.0 > 0);
-        if self.has_planners() && has_data {
+        if self.has(Rule::CountedPolls) && has_data {
             self.poll_memory_mut(id).has_seen_data = true;
         }
         if self.poll_memory(id).is_some() {
@@ -271,7 +272,7 @@ impl State {
         } else {
             // A node that is to hand over must lose ties, or it would be asked again for ever.
             let leaving = group.pending.as_ref().and_then(|it| it.from.as_ref());
-            let leaving = leaving.filter(|_| self.has_planners());
+            let leaving = leaving.filter(|_| self.has(Rule::LeavingNodeLosesTies));
             for bid in &mut bids {
                 bid.last &= Some(&bid.node) == leaving;
             }

@@ -13,7 +13,7 @@ use crate::context::Context;
 use crate::groups::GroupId;
 use crate::groups::elect::Bid;
 use crate::groups::group::{Group, PendingKind};
-use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::level::Rule;
 use crate::operations::condition::Condition;
 use crate::sessions::Node;
 use crate::state::State;
@@ -298,7 +298,7 @@ impl State {
             }
             if let Some(bid) = self.outranking(group) {
                 self.start_drain(cx, id, Some(&bid), PendingKind::Spread);
-            } else if self.feature_level() >= FEATURE_LEVEL_OF_PLANNERS {
+            } else if self.has(Rule::PreemptionRetries) {
                 // Earlier groups have filled the better node. Wake up when another one has cooled down.
                 self.settle_active(cx, id);
             }

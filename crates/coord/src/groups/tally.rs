@@ -9,6 +9,7 @@ use quorate_types::{
 use super::elect::{Bid, best};
 use super::group::{Criterion, Group};
 use super::voters::PollMemory;
+use crate::level::Rule;
 use crate::state::State;
 
 /// Whose answers count.
@@ -474,7 +475,7 @@ impl State {
     /// Why a group's poll elects nobody, if it polls.
     #[must_use]
     pub fn poll_block(&self, group: &Group) -> Option<PollBlock> {
-        let polls = self.has_planners() && group.phase == Phase::Polling;
+        let polls = self.has(Rule::CountedPolls) && group.phase == Phase::Polling;
         polls.then(|| self.decide_poll(group, false).err())?
     }
 }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::group::Group;
 use super::{GroupId, GroupStore};
 use crate::context::Context;
+use crate::level::Rule;
 use crate::operations::condition::Condition;
 use crate::state::State;
 
@@ -172,7 +173,7 @@ impl State {
 
     /// Whether a group is freshest and has no replica set, so its voters are whoever contended.
     pub(crate) fn has_inferred_voters(&self, group: &Group) -> bool {
-        self.has_planners() && group.is_freshest() && !self.has_replica_set(group.id)
+        self.has(Rule::CountedPolls) && group.is_freshest() && !self.has_replica_set(group.id)
     }
 
     pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {
@@ -200,7 +201,7 @@ impl State {
         let group = self.by_id(id);
         let tenure = group.tenure.as_ref();
         let is_led = tenure.is_some_and(|it| it.activated_at.is_some());
-        if !self.has_planners() || !is_led || !self.is_polled(group) {
+        if !self.has(Rule::CountedPolls) || !is_led || !self.is_polled(group) {
             return;
         }
         let nodes = self.contending_nodes(group).cloned();
@@ -214,7 +215,7 @@ impl State {
     /// Records the contenders of each group that a session is about to leave.
     pub(crate) fn note_voters_of(&mut self, session: SessionId) {
         let seat = self.groups.derived.seats.get(&session);
-        if let Some(seat) = seat.filter(|_| self.has_planners()) {
+        if let Some(seat) = seat.filter(|_| self.has(Rule::CountedPolls)) {
             for id in seat.contending.clone().iter() {
                 self.note_voters(id);
             }

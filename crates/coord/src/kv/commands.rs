@@ -7,10 +7,10 @@ use imbl::OrdMap;
 use quorate_text::{Message, Quantity};
 use quorate_types::{Cause, Principal, ReplicaId, SessionId};
 
-use crate::command::validate;
-use crate::command::{AlarmAction, AlarmKind, RequestKey};
+use crate::command::{AlarmAction, AlarmKind, RequestKey, validate};
 use crate::context::Context;
 use crate::kv::{self, KvCaller, KvError, KvOp, KvStore};
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::spec::{LEASE_ID_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN};
 use crate::state::State;
@@ -127,10 +127,10 @@ impl State {
         }
         self.auth.check_op(caller, op, &self.kv.lease_lookup())?;
         kv::check(op, TXN_OPS_MAX)?;
-        if let Some(caller) = caller.filter(|_| self.is_guarded() && self.has_planners()) {
+        if let Some(caller) = caller.filter(|_| self.is_guarded() && self.has(Rule::LeaseOwners)) {
             self.check_lease_owners(caller, op)?;
         }
-        if self.has_planners() {
+        if self.has(Rule::SizeLimits) {
             self.check_amplification(op)?;
         }
         let sessions = self.sessions.all();

@@ -15,6 +15,7 @@ use super::reports::head;
 use crate::access::owners::Name;
 use crate::command::validate;
 use crate::context::Context;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection};
 use crate::sessions::Session;
 use crate::state::State;
@@ -181,7 +182,7 @@ impl State {
         (health, service_start): (NodeHealth, Revision),
         offer_seq: u64,
     ) {
-        if !self.has_planners() {
+        if !self.has(Rule::NodeHealth) {
             return;
         }
         let store = Arc::make_mut(&mut self.operations);

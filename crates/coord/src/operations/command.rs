@@ -14,7 +14,7 @@ use super::actions::OperationAction;
 use crate::access::permissions::Needs;
 use crate::command::{Envelope, Subcommand};
 use crate::context::Context;
-use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::level::Rule;
 use crate::plan::actions_taken;
 use crate::reply::Outcome;
 use crate::state::State;
@@ -102,7 +102,7 @@ impl Subcommand for OperationCommand {
             | Self::Exclude(..)
             | Self::Forget(_)
             | Self::Offer { .. }
-            | Self::EndStep { .. } => FEATURE_LEVEL_OF_PLANNERS,
+            | Self::EndStep { .. } => Rule::Planners.level(),
         }
     }
 

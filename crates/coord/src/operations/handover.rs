@@ -10,6 +10,7 @@ use quorate_types::{
 use super::{Operation, Step, StepPhase};
 use crate::context::Context;
 use crate::groups::group::Group;
+use crate::level::Rule;
 use crate::sessions::Node;
 use crate::state::State;
 
@@ -111,7 +112,7 @@ impl State {
     pub(crate) fn is_last_resort(&self, node: &Node, group: &Group) -> bool {
         let name = &node.spec.name;
         match node.admission {
-            _ if !self.has_planners() => false,
+            _ if !self.has(Rule::LastResort) => false,
             NodeAdmission::Open => {
                 self.is_barred(name, &group.key.name) && !self.has_old_session(name)
             }
@@ -154,7 +155,7 @@ impl State {
                 })?;
             Some((other, place))
         });
-        match heir.filter(|_| self.has_planners()) {
+        match heir.filter(|_| self.has(Rule::StepsShareDrains)) {
             Some((number, at)) => {
                 let mut step = self.step_mut(number, at);
                 (step.drained, step.record.was_cordoned) = (true, was_cordoned);
@@ -201,7 +202,8 @@ impl State {
         let mut barred = BTreeMap::new();
         for (_, operation) in self.running_operations() {
             for (at, step) in operation.steps.under_way() {
-                let is_over = step.phase == StepPhase::Returning && self.has_planners();
+                let is_over =
+                    step.phase == StepPhase::Returning && self.has(Rule::BarEndsWithReport);
                 if let StepCondition::Follows(group) = &operation.planned_at(at).after
                     && !is_over
                 {

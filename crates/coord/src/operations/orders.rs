@@ -13,6 +13,7 @@ use super::progress::OperationProgress;
 use super::{OPERATIONS_MAX, OVER_MAX, Operation, STEPS_MAX, Step, StepPhase, WORDS_MAX};
 use crate::command::{Envelope, validate};
 use crate::context::Context;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::state::State;
 
@@ -109,7 +110,7 @@ impl State {
     ) -> Outcome {
         check_plan(plan)?;
         check_pacing(pacing)?;
-        if self.has_planners() {
+        if self.has(Rule::SizeLimits) {
             check_stages(plan)?;
         }
         let under_way = self.operations().filter(|(_, it)| !it.is_over).count();
@@ -137,7 +138,7 @@ impl State {
             is_over: false,
         };
         operation.index_places();
-        if self.has_planners() {
+        if self.has(Rule::OperationsExcludeResharding) {
             self.check_groups_of(&operation)?;
             operation.progress.leaders = self.possible_leaders(plan);
         }
@@ -216,7 +217,7 @@ impl State {
         number: OperationNumber,
         order: OperationOrder,
     ) -> Outcome {
-        if !self.has_planners() {
+        if !self.has(Rule::Planners) {
             return self.steer_at_level2(cx, &envelope.principal, number, order);
         }
         let paused = self.text(Message::PausedBy {

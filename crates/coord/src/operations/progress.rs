@@ -15,6 +15,7 @@ use super::liveness::Doubt;
 use super::{OperationStore, StepPhase};
 use crate::command::Envelope;
 use crate::context::Context;
+use crate::level::Rule;
 use crate::state::State;
 
 /// The history of one step.
@@ -165,7 +166,7 @@ impl State {
 
     /// The leader's own entries have no wall time, so times of steps are derived from this one.
     pub(super) fn note_clocks(&mut self, envelope: &Envelope) {
-        if self.has_planners() && envelope.wall > WallTime::default() {
+        if self.has(Rule::StepRecords) && envelope.wall > WallTime::default() {
             Arc::make_mut(&mut self.operations).clocks = (self.cluster_time, envelope.wall);
         }
     }
@@ -178,8 +179,10 @@ impl State {
 
     /// Restarts the operation's deadline, and wakes its agents.
     pub(super) fn note_advance(&mut self, cx: &mut Context<'_>, number: OperationNumber) {
-        let (now, has_planners) = (self.cluster_time, self.has_planners());
-        if has_planners && let Ok(operation) = self.operation_mut(number) {
+        let now = self.cluster_time;
+        if self.has(Rule::StepRecords)
+            && let Ok(operation) = self.operation_mut(number)
+        {
             operation.progress.advanced_at = now;
         }
         self.touch_operations(cx);

@@ -12,6 +12,7 @@ use super::progress::StepRecord;
 use super::{Operation, StepPhase};
 use crate::command::Envelope;
 use crate::context::Context;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
@@ -126,7 +127,9 @@ impl State {
         let operation = &self.operations.operations[&number];
         let tries = operation.plan.limits.tries;
         let is_small = operation.steps.len() <= STEPS_WITH_OUTPUT_MAX;
-        let (undoes, has_planners) = (operation.undoes, self.has_planners());
+        let undoes = operation.undoes;
+        let awaits_node = self.has(Rule::StepAwaitsNode);
+        let has_records = self.has(Rule::StepRecords);
         let (now, wall) = (self.cluster_time, self.estimated_wall());
         // Work inside a process can kill it too, which a health command would show at once. A
         // process that is its own agent proves with its report that it lives.
@@ -140,13 +143,12 @@ impl State {
         let end = match &report.outcome {
             StepOutcome::Done => {
                 step.said = String::new();
-                // Level 2 does not wait for a node after an undo.
-                step.phase = if undoes && !has_planners {
+                step.phase = if undoes && !awaits_node {
                     StepPhase::Undone
                 } else {
                     StepPhase::Returning
                 };
-                match (has_planners, undoes) {
+                match (awaits_node, undoes) {
                     (true, _) => StepEnd::Reported,
                     (false, true) => StepEnd::Undone,
                     (false, false) => StepEnd::Done,
@@ -163,14 +165,14 @@ impl State {
                     StepPhase::Failed
                 };
                 // The reason may quote a secret, and the audit log is permanent.
-                StepEnd::Failed(if has_planners {
+                StepEnd::Failed(if has_records {
                     String::new()
                 } else {
                     step.said.clone()
                 })
             }
         };
-        if has_planners {
+        if has_records {
             let keeps_output = is_small || report.outcome != StepOutcome::Done;
             let kept = |text| {
                 if keeps_output {

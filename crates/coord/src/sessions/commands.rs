@@ -11,6 +11,7 @@ use crate::access::owners::Name;
 use crate::command::validate;
 use crate::context::Context;
 use crate::event::Event;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::spec::NodeSpec;
 use crate::sessions::{Load, Node, Session};
@@ -177,7 +178,7 @@ impl State {
             });
             ended.push((session, cause));
         }
-        let has_planners = self.has_planners();
+        let forgets_ephemeral = self.has(Rule::EphemeralNodes);
         for (session, cause) in ended {
             let id = session.key.id;
             // One key-value revision for each session that had keys, before any new election.
@@ -198,7 +199,8 @@ impl State {
                     Load::default(),
                     "node {name:?} carries something without a session"
                 );
-                let is_ephemeral = has_planners && node.spec.labels.contains_key(EPHEMERAL_LABEL);
+                let is_ephemeral =
+                    forgets_ephemeral && node.spec.labels.contains_key(EPHEMERAL_LABEL);
                 if node.admission == NodeAdmission::Open || is_ephemeral {
                     self.sessions.nodes.remove(name);
                 } else {

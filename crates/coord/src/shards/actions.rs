@@ -17,6 +17,7 @@ use super::requests::Trigger;
 use super::{REPLICAS_MAX, Replica, ReplicaPhase, Shard};
 use crate::context::Context;
 use crate::groups::GroupId;
+use crate::level::Rule;
 use crate::operations::condition::Condition;
 use crate::state::State;
 
@@ -415,7 +416,7 @@ impl State {
             .shards
             .shards
             .get(&id)
-            .filter(|_| self.has_planners())?;
+            .filter(|_| self.has(Rule::Planners))?;
         let at = shard.replicas.iter().position(|it| it.node == *node)?;
         Some((at, shard.replicas[at].phase))
     }

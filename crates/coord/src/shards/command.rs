@@ -12,7 +12,7 @@ use super::resize::Resize;
 use crate::access::permissions::Needs;
 use crate::command::{Envelope, Subcommand};
 use crate::context::Context;
-use crate::level::FEATURE_LEVEL_OF_PLANNERS;
+use crate::level::Rule;
 use crate::plan::actions_taken;
 use crate::reply::Outcome;
 use crate::state::State;
@@ -52,11 +52,11 @@ pub enum ShardCommand {
 impl Subcommand for ShardCommand {
     fn feature_level(&self) -> FeatureLevel {
         match self {
-            Self::Planned(_)
-            | Self::HostReplicas { .. }
+            Self::Planned(_) => Rule::Planners.level(),
+            Self::HostReplicas { .. }
             | Self::Report { .. }
             | Self::AcceptLoss { .. }
-            | Self::Resize(_) => FEATURE_LEVEL_OF_PLANNERS,
+            | Self::Resize(_) => Rule::ReplicaSets.level(),
         }
     }
 

@@ -11,6 +11,7 @@ use super::requests::Trigger;
 use super::{HOSTS_MAX, ShardHost, cannot};
 use crate::command::validate::{at_most, within};
 use crate::context::Context;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection};
 use crate::state::State;
 
@@ -58,7 +59,7 @@ impl State {
             .node(&node)
             .expect("a live session's node is filed")
             .spec;
-        if self.has_planners() {
+        if self.has(Rule::SizeLimits) {
             // The host keeps a copy.
             let bytes = heap_bytes(&spec.labels);
             at_most(Quantity::HostLabelsSize, bytes, SPEC_BYTES_MAX)?;
@@ -92,8 +93,8 @@ impl State {
 
         if known.as_ref() != Some(&host) {
             // A return concerns all its sets: its offers for the others will change nothing.
-            let concerns_all =
-                self.has_planners() && known.is_some_and(|it| it.away_since.is_some());
+            let concerns_all = self.has(Rule::ReturnPlacesAllSets)
+                && known.is_some_and(|it| it.away_since.is_some());
             let sets = if concerns_all {
                 host.sets.clone()
             } else {
@@ -168,8 +169,8 @@ impl State {
         if !self.shards.hosts.contains_key(node) {
             return;
         }
-        let (now, has_planners) = (self.cluster_time, self.has_planners());
-        if has_planners {
+        let (now, has_planners) = (self.cluster_time, self.has(Rule::Planners));
+        if self.has(Rule::FlappingHosts) {
             if self.shards.hosts[node].away_since.is_some() {
                 // It died before it offered to host anything, so it has not been back.
                 return;

@@ -11,6 +11,7 @@ use quorate_types::{
 use crate::command::validate::{self, SET_SPECS_BYTES_MAX, within};
 use crate::context::Context;
 use crate::groups::GroupId;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection};
 use crate::shards::requests::Trigger;
 use crate::shards::{REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardSet, cannot};
@@ -191,7 +192,7 @@ impl State {
 
     /// One small order can give a large spec to thousands of shards.
     fn check_specs_size(&self, bytes: usize) -> Result<(), Rejection> {
-        match self.has_planners() {
+        match self.has(Rule::SizeLimits) {
             true => validate::at_most(Quantity::SetSpecsSize, bytes, SET_SPECS_BYTES_MAX),
             false => Ok(()),
         }
@@ -211,7 +212,7 @@ impl State {
         };
         let ids = self.shards_of(set);
         for alike in ids.chunk_by(|a, b| self.by_id(*a).spec == self.by_id(*b).spec) {
-            let spec = Arc::new(match self.has_planners() {
+            let spec = Arc::new(match self.has(Rule::ShardsKeepOwnSettings) {
                 true => with_changes(&self.by_id(alike[0]).spec, old, new),
                 false => new.clone(),
             });
@@ -252,10 +253,10 @@ impl State {
     fn find_settled(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
         let (id, shard) = self.find_shard(name)?;
         // Placement leaves merging shards alone, so these would never get replicas.
-        if self.has_planners() && shard.replicas.is_empty() {
+        if self.has(Rule::ReshardingChecks) && shard.replicas.is_empty() {
             return Err(cannot(name, Message::ShardUnplaced));
         }
-        if self.has_planners() && self.shards.sets[&shard.set].is_restored {
+        if self.has(Rule::ReshardingChecks) && self.shards.sets[&shard.set].is_restored {
             return Err(cannot(name, Message::SetRestored));
         }
         let mut linked = self.shards.index.linked_to(name);
@@ -272,7 +273,10 @@ impl State {
     /// A shard whose slots may change. An operation's steps for it would miss the keys that move.
     fn find_reshardable(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
         let found = self.find_settled(name)?;
-        match self.operation_on(name).filter(|_| self.has_planners()) {
+        match self
+            .operation_on(name)
+            .filter(|_| self.has(Rule::OperationsExcludeResharding))
+        {
             Some(operation) => Err(cannot(name, Message::InOperation { operation })),
             None => Ok(found),
         }
@@ -342,7 +346,7 @@ impl State {
         let (id, shard) = self.find_reshardable(name)?;
         let set = &self.shards.sets[&shard.set];
         // No agent would load the new half.
-        if self.has_planners() && set.spec.group.reserved_labels().next().is_some() {
+        if self.has(Rule::ReshardingChecks) && set.spec.group.reserved_labels().next().is_some() {
             return Err(cannot(name, Message::ManagedDatabase));
         }
         let in_set = self.shards.shards.values().filter(|it| it.set == shard.set);
@@ -375,7 +379,9 @@ impl State {
         }
         let mut number = set.last + 1;
         // Somebody may have given an ordinary group that name.
-        while self.has_planners() && self.group(&shard_name(&shard.set, number)).is_some() {
+        while self.has(Rule::ReshardingChecks)
+            && self.group(&shard_name(&shard.set, number)).is_some()
+        {
             number += 1;
         }
         let upper = shard_name(&shard.set, number);
@@ -471,14 +477,14 @@ impl State {
         if self.has_replica_set(upper) {
             return Err(cannot(name, Message::HostedWithSets));
         }
-        if self.has_planners() && !shard.is_hosted() {
+        if self.has(Rule::ReshardingChecks) && !shard.is_hosted() {
             return Err(cannot(name, Message::ReplicasStillLoad));
         }
         self.end_shard(cx, upper);
         self.edit_shard(cx, lower, |shard| shard.slots.to = slots.to);
         // Its leadership may move again.
         cx.dirty.insert(lower);
-        if self.has_planners() {
+        if self.has(Rule::Planners) {
             // Placements during the merge have left it out.
             self.request_placement(cx, &set, Trigger::Hosts);
         }

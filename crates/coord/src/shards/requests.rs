@@ -10,6 +10,7 @@ use quorate_types::{ClusterTime, GroupName, Revision};
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
+use crate::level::Rule;
 use crate::state::State;
 
 /// Why a set needs a placement.
@@ -79,7 +80,7 @@ impl State {
         set: &GroupName,
         trigger: Trigger,
     ) {
-        if !self.has_planners() {
+        if !self.has(Rule::Planners) {
             return self.place_at_level2(cx, set, trigger);
         }
         let (since, revision) = (self.cluster_time, self.revision_next());

@@ -20,6 +20,7 @@ use crate::context::Context;
 use crate::groups::GroupId;
 use crate::groups::group::{Group, HISTORY_MAX};
 use crate::groups::tally::Electorate;
+use crate::level::Rule;
 use crate::reply::Rejection;
 use crate::snapshot::bounded;
 use crate::state::State;
@@ -299,7 +300,9 @@ impl State {
                 && parent.is_some_and(|id| self.standing_for(id, &replica.node).is_some())
         };
         self.has_replica_set(group.id)
-            || self.has_planners() && !group.was_led() && shard.replicas.iter().any(is_unaware)
+            || self.has(Rule::SplitAwaitsNodes)
+                && !group.was_led()
+                && shard.replicas.iter().any(is_unaware)
     }
 
     /// Whose answers count in a shard's poll.

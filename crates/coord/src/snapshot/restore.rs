@@ -11,6 +11,7 @@ use quorate_text::Message;
 use quorate_types::{DriftBound, Revision};
 
 use crate::kv::commands::Alarms;
+use crate::level::Rule;
 use crate::state::State;
 
 /// How much a restore raises both revisions: more than the lost history can have used.
@@ -44,7 +45,7 @@ impl State {
     pub fn skip_epoch(&mut self) {
         self.revision = Revision(self.revision.0 + RESTORE_RAISE);
         self.kv.raise(RESTORE_RAISE);
-        if self.has_planners() {
+        if self.has(Rule::RestoreRaisesAllNumbers) {
             self.auth.raise(RESTORE_RAISE);
             self.raise_change_numbers();
         }
@@ -83,9 +84,12 @@ impl State {
         self.record = Arc::new(self.record.of_new_cluster());
         self.operations = Arc::new(self.operations.restored(
             &self.text(Message::ClusterRestored),
-            self.has_planners().then_some(self.revision),
+            self.has(Rule::Planners).then_some(self.revision),
         ));
-        self.shards = Arc::new(self.shards.restored(self.cluster_time, self.has_planners()));
+        self.shards = Arc::new(
+            self.shards
+                .restored(self.cluster_time, self.has(Rule::Planners)),
+        );
 
         self.rebuild();
         self.write_all_group_keys();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_consensus::{Configuration, Member, MemberChange, Standing};
 use quorate_coord as coord;
-use quorate_coord::{Command, Reply};
+use quorate_coord::{Command, Reply, Rule};
 use quorate_text::{Field, Message};
 use quorate_types::{Action, Principal, WallTime};
 use quorate_wire::api::{self, ApiError, Caller};
@@ -76,7 +76,14 @@ impl ApiState {
         match change {
             MemberChange::Remove { .. } | MemberChange::Replace { .. } => Action::RemoveMember,
             MemberChange::Reshape { .. } => Action::Reshape,
-            _ if !self.publisher.version().state.has_planners() => Action::ChangeMembers,
+            _ if !self
+                .publisher
+                .version()
+                .state
+                .has(Rule::MemberChangesByEffect) =>
+            {
+                Action::ChangeMembers
+            }
             MemberChange::UpdateIfUnchanged { old, member, .. } => action_of_update(old, member),
             MemberChange::Promote { .. } => Action::Reshape,
             MemberChange::AddLearner { member, .. } if member.standing == Standing::Promoted => {

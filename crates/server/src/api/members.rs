@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use quorate_consensus::{Configuration, Member, MemberChange, NewShape, Shape, Standing};
+use quorate_coord::Rule;
 use quorate_replica::{MembersRefused, RefusedBecause, Request, Response};
 use quorate_types::ReplicaId;
 use quorate_wire::api::{self, ApiError, ApiErrorKind, QuorumShape};
@@ -51,7 +52,12 @@ impl ApiState {
 
     /// The update from `old` to `member`. Below feature level 3, it overwrites a concurrent one.
     pub(crate) fn member_update(&self, id: ReplicaId, old: Member, member: Member) -> MemberChange {
-        if !self.publisher.version().state.has_planners() {
+        if !self
+            .publisher
+            .version()
+            .state
+            .has(Rule::GuardedMemberUpdates)
+        {
             return MemberChange::Update { id, member };
         }
         let old = Box::new(old);

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_coord::{Command, Operation, OperationCommand, Rejection, Reply, State, StepPhase};
+use quorate_coord::{
+    Command, Operation, OperationCommand, Rejection, Reply, Rule, State, StepPhase,
+};
 use quorate_text::Text;
 use quorate_types::{Action, NodeName, OperationNumber};
 use quorate_wire::api::{
@@ -233,7 +235,7 @@ impl ApiState {
         self.check_list(state, request.number)?;
         self.check_answer(state.known_agents())?;
         let list = list(&version, request.number)?;
-        if !state.has_planners() {
+        if !state.has(Rule::StepRecords) {
             return Ok(list.into());
         }
         let found = state

@@ -100,7 +100,7 @@ impl ApiState {
 
     /// Others could not verify what this server signs before the state has its key.
     pub(super) fn check_key(&self, state: &coord::State) -> Result<(), ApiError> {
-        let (needed, in_force) = (coord::FEATURE_LEVEL_OF_KEYS, state.feature_level());
+        let (needed, in_force) = (coord::Rule::MemberKeys.level(), state.feature_level());
         if in_force < needed {
             return Err(refusal::of(Refusal::FeatureLevel { needed, in_force }));
         }

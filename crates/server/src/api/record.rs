@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_coord::{AuditCommand, Command, State};
+use quorate_coord::{AuditCommand, Command, Rule, State};
 use quorate_record::{Checkpoint, Item, KeyHistory, Subject};
 use quorate_storage::{RecordNames, RecordReader};
 use quorate_types::{Action, Principal};
@@ -262,6 +262,8 @@ impl ApiState {
     /// Records that a user downloads a snapshot. Without that, the download must not begin.
     pub(crate) async fn record_download(&self, state: &State, user: Principal) -> bool {
         let command = Command::Audit(AuditCommand::DownloadSnapshot);
-        !state.is_recorded() || !state.has_planners() || self.propose_as(user, command).await
+        !state.is_recorded()
+            || !state.has(Rule::ServerAuditItems)
+            || self.propose_as(user, command).await
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quorate_coord::{AuditCommand, Command, Outcome, Rejection, Reply};
+use quorate_coord::{AuditCommand, Command, Outcome, Rejection, Reply, Rule};
 use quorate_types::Principal;
 use tokio::time::{Instant, sleep};
 
@@ -52,7 +52,7 @@ impl ApiState {
     /// tried.
     pub(crate) fn note_refused(&self, user: &Principal, call: &str) {
         let state = &self.publisher.version().state;
-        if state.is_recorded() && state.has_planners() {
+        if state.is_recorded() && state.has(Rule::ServerAuditItems) {
             self.denials.add(Some(user.clone()), call, 1);
         }
     }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use quorate_coord::{Command, Decision, NameCommand, Operation, State, StepPhase};
+use quorate_coord::{Command, Decision, NameCommand, Operation, Rule, State, StepPhase};
 use quorate_types::{
     ElectionPolicy, NodeAdmission, NodeName, OperationOrder, ShardOrder, StepCondition, StepPlace,
     StepResult,
@@ -81,7 +81,7 @@ impl World {
                     found.plan.steps().nth(at as usize)?.on,
                     StepPlace::Leader(_)
                 );
-                Some(steer(match state.has_planners() || is_leaderless {
+                Some(steer(match state.has(Rule::Planners) || is_leaderless {
                     true => OperationOrder::Skip(at),
                     false => OperationOrder::Abort,
                 }))
@@ -97,7 +97,7 @@ fn blocked_step(state: &State, operation: &Operation) -> Option<u32> {
         (StepPlace::Leader(group), StepPhase::Waiting) => {
             state.group(group).and_then(|it| it.holder()).is_none()
         }
-        _ if !state.has_planners()
+        _ if !state.has(Rule::Planners)
             && (operation.undoes || planned.after == StepCondition::Nothing) =>
         {
             false
