@@ -199,6 +199,7 @@ impl World {
         let envelope = envelope(self.now_ms, ClusterTime(self.now_ms), command);
         let index = self.state.applied().0.next();
         let outcome = self.state.apply(index, Term(1), &envelope, &mut Vec::new());
+        crate::capture::applied(&self.state, &envelope);
         if envelope.command != Command::Advance {
             self.trace(|| format!("{:?} -> {outcome:?}", envelope.command));
         }

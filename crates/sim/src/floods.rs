@@ -308,6 +308,7 @@ impl World {
         }
         let index = self.state.applied().0.next();
         let outcome = self.state.apply(index, Term(1), &envelope, &mut Vec::new());
+        crate::capture::applied(&self.state, &envelope);
         outcome.expect("the servers' own command");
     }
 

@@ -10,6 +10,7 @@
 
 pub mod caller;
 pub mod calm;
+pub mod capture;
 pub mod case;
 pub mod checkers;
 pub mod clock;

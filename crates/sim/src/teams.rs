@@ -108,6 +108,7 @@ impl World {
         let outcome = self
             .state
             .apply(before.applied().0.next(), TERM, &envelope, &mut events);
+        crate::capture::applied(&self.state, &envelope);
         if self.traces && (user.is_some() || !events.is_empty()) {
             println!(
                 "{:>6} {user:?} {:?}: {outcome:?}",

@@ -35,6 +35,7 @@ impl FullLog {
         entry: &AppliedEntry,
         logged: &Entry<Envelope>,
     ) -> Result<Option<Outcome>, Violation> {
+        crate::capture::committed(logged);
         let mut events = Vec::new();
         let mut outcome = None;
         match &logged.body {

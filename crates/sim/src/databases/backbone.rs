@@ -104,6 +104,7 @@ impl World {
             Vec::new(),
         );
         let outcome = state.apply(state.applied().0.next(), TERM, &envelope, &mut events);
+        crate::capture::applied(state, &envelope);
         self.trace(|| format!("{:?} -> {outcome:?}", envelope.command));
         let after = self.backbone.members();
         for host in &mut self.hosts {

@@ -56,6 +56,7 @@ impl World {
         let (before, mut events) = (self.backbone.state.clone(), Vec::new());
         let state = &mut self.backbone.state;
         let outcome = state.apply(state.applied().0.next(), TERM, &envelope, &mut events);
+        crate::capture::applied(state, &envelope);
         self.trace(|| {
             format!(
                 "r{} {:?} -> {outcome:?}",
@@ -280,6 +281,7 @@ impl World {
     /// Replaces the cluster by one that is restored from a snapshot.
     pub(super) fn restore(&mut self, snapshot: State) {
         self.count("restores");
+        crate::capture::restored(&snapshot, TTL_MS);
         self.trace(|| format!("RESTORE to r{}", snapshot.revision()));
         self.backbone = Backbone {
             lag_ms: self.now_ms - snapshot.cluster_time().0,
