@@ -16,8 +16,8 @@ mod shards;
 mod tests;
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
-use quorate_consensus::SnapshotMeta;
-use quorate_coord::{Command, Envelope, Event, FEATURE_LEVEL_MAX, RequestKey, State};
+use quorate_consensus::{Body, Entry, SnapshotMeta};
+use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, Outcome, RequestKey, State};
 use quorate_types::{
     ClusterTime, ContractVersion, FeatureLevel, LogIndex, RequestId, Term, TraceId, WallTime,
 };
@@ -29,6 +29,15 @@ const COMMANDS_MAX: usize = 96;
 
 /// Applies the input's commands: made to fit the state, or decoded as they are.
 pub fn run(data: &[u8]) {
+    play(data).check_stored();
+}
+
+/// The entries that an input applies, for the replay tests in `crates/codec/tests/replay/`.
+pub fn log_of(data: &[u8]) -> Vec<Entry<Envelope>> {
+    play(data).log
+}
+
+fn play(data: &[u8]) -> World {
     let mut input = Input::new(data);
     let mut world = World::new();
     // Some inputs hold only decoded commands, so that the encoders' seeds stay useful.
@@ -60,7 +69,7 @@ pub fn run(data: &[u8]) {
         let request = world.request(&mut input);
         world.apply(request, command, &mut input);
     }
-    world.check_stored();
+    world
 }
 
 /// Fires a state's next deadlines, as its replica would, and checks the invariants.
@@ -75,7 +84,7 @@ pub(crate) fn go_on(state: State) {
         state,
         index,
         term,
-        planned: Vec::new(),
+        ..World::new()
     };
     for _ in 0..8 {
         let Some(at) = world.state.next_deadline() else {
@@ -93,6 +102,7 @@ struct World {
     now: ClusterTime,
     /// All commands that the planners made, to be applied again when they are stale.
     planned: Vec<Command>,
+    log: Vec<Entry<Envelope>>,
 }
 
 impl World {
@@ -103,6 +113,7 @@ impl World {
             term: Term(2),
             now: ClusterTime(1_000),
             planned: Vec::new(),
+            log: Vec::new(),
         }
     }
 
@@ -118,7 +129,6 @@ impl World {
             8 => self.term = self.term.next(),
             _ => {}
         }
-        self.index = self.index.next();
         let envelope = Envelope {
             principal: Self::user(input),
             request,
@@ -129,11 +139,7 @@ impl World {
             command,
         };
         let before = (self.state.revision(), self.state.cluster_time());
-        let mut events: Vec<Event> = Vec::new();
-        let outcome = self
-            .state
-            .apply(self.index, self.term, &envelope, &mut events);
-        self.state.check_invariants();
+        let outcome = self.commit(&envelope);
         assert!(
             before <= (self.state.revision(), self.state.cluster_time()),
             "the revision or the time went back"
@@ -143,17 +149,23 @@ impl World {
             "one entry made more than two revisions: one for deadlines, one for the command"
         );
         if !matches!(request, RequestKey::Internal | RequestKey::Unkeyed) && outcome.is_ok() {
-            let mut again = Vec::new();
-            self.index = self.index.next();
-            let retried = self
-                .state
-                .apply(self.index, self.term, &envelope, &mut again);
-            self.state.check_invariants();
+            let retried = self.commit(&envelope);
             // If the request closed its own session, the session's answers are forgotten too.
             if self.state.dedup_lookup(&request).is_some() {
                 assert_eq!(retried, outcome, "a retry got another answer");
             }
         }
+    }
+
+    /// Appends an entry to the log, applies it, and checks the invariants.
+    fn commit(&mut self, envelope: &Envelope) -> Outcome {
+        self.index = self.index.next();
+        let (index, term) = (self.index, self.term);
+        let body = Body::Command(envelope.clone().into());
+        self.log.push(Entry { index, term, body });
+        let outcome = self.state.apply(index, term, envelope, &mut Vec::new());
+        self.state.check_invariants();
+        outcome
     }
 
     /// Checks that a state survives storing and loading.

@@ -1,0 +1,59 @@
+//! Tries commands on copies of the state at a checkpoint. A log has few elections in rare states;
+//! these commands provoke one in each state that it reaches.
+
+use quorate_coord::{Command, Envelope, RequestKey};
+use quorate_types::{ContractVersion, NodeAdmission, Principal, TraceId, TransferMode};
+
+use crate::results::Results;
+use crate::run::{Cluster, pin_events};
+
+/// Commands, each with the milliseconds that pass before it.
+fn commands(cluster: &Cluster) -> Vec<(u64, Command)> {
+    let state = &cluster.state;
+    let mut commands = Vec::new();
+    let node = cluster.pick(1, state.nodes());
+    let node = node.map(|node| node.spec.name.clone());
+    if let Some(group) = cluster.pick(2, state.groups()) {
+        let mode = cluster.pick(3, [TransferMode::Handover, TransferMode::Force]);
+        for (to, mode) in [
+            (None, TransferMode::Handover),
+            (node.clone(), mode.unwrap()),
+        ] {
+            let group = group.key.name.clone();
+            commands.push((0, Command::Transfer { group, to, mode }));
+        }
+        if let Some(holder) = group.holder().and_then(|id| state.session(id)) {
+            let session = holder.key;
+            commands.push((0, Command::CloseSession { session }));
+        }
+    }
+    if let Some(node) = node {
+        let admission = NodeAdmission::Draining;
+        commands.push((0, Command::AdmitNode { node, admission }));
+    }
+    let rebalance = Command::Rebalance {
+        prefix: String::new(),
+        moves_max: 4,
+    };
+    commands.extend([(0, rebalance), (60_000, Command::Advance)]);
+    commands
+}
+
+pub(crate) fn pin_effects(cluster: &Cluster, results: &mut Results<'_>) {
+    for (delay_ms, command) in commands(cluster) {
+        let mut state = cluster.state.clone();
+        let envelope = Envelope {
+            principal: Principal::new("probe").unwrap(),
+            request: RequestKey::Internal,
+            trace: TraceId(0),
+            wall: cluster.wall,
+            cluster_time: state.cluster_time().plus_ms(delay_ms),
+            contract: ContractVersion(1),
+            command,
+        };
+        let ((index, term), mut events) = (state.applied(), Vec::new());
+        let outcome = state.apply(index.next(), term, &envelope, &mut events);
+        results.pin("probe's outcome", &(&envelope.command, outcome));
+        pin_events(["probe's events", "probe's audit items"], &events, results);
+    }
+}
