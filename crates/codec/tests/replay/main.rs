@@ -15,6 +15,7 @@ mod queries;
 mod recording;
 mod results;
 mod run;
+mod walks;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

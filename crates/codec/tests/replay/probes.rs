@@ -1,7 +1,7 @@
 //! Tries commands on copies of the state at a checkpoint. A log has few elections in rare states;
 //! these commands provoke one in each state that it reaches.
 
-use quorate_coord::{Command, Envelope, RequestKey};
+use quorate_coord::{Command, Envelope, RequestKey, State};
 use quorate_types::{ContractVersion, NodeAdmission, Principal, TraceId, TransferMode};
 
 use crate::results::Results;
@@ -39,18 +39,24 @@ fn commands(cluster: &Cluster) -> Vec<(u64, Command)> {
     commands
 }
 
+/// A command that needs no permission, at the state's time.
+pub(crate) fn envelope(cluster: &Cluster, state: &State, command: Command) -> Envelope {
+    Envelope {
+        principal: Principal::new("probe").unwrap(),
+        request: RequestKey::Internal,
+        trace: TraceId(0),
+        wall: cluster.wall,
+        cluster_time: state.cluster_time(),
+        contract: ContractVersion(1),
+        command,
+    }
+}
+
 pub(crate) fn pin_effects(cluster: &Cluster, results: &mut Results<'_>) {
     for (delay_ms, command) in commands(cluster) {
         let mut state = cluster.state.clone();
-        let envelope = Envelope {
-            principal: Principal::new("probe").unwrap(),
-            request: RequestKey::Internal,
-            trace: TraceId(0),
-            wall: cluster.wall,
-            cluster_time: state.cluster_time().plus_ms(delay_ms),
-            contract: ContractVersion(1),
-            command,
-        };
+        let mut envelope = envelope(cluster, &state, command);
+        envelope.cluster_time = envelope.cluster_time.plus_ms(delay_ms);
         let ((index, term), mut events) = (state.applied(), Vec::new());
         let outcome = state.apply(index.next(), term, &envelope, &mut events);
         results.pin("probe's outcome", &(&envelope.command, outcome));

@@ -12,7 +12,7 @@ use quorate_types::{DriftBound, Principal, WallTime};
 
 use crate::recording::Step;
 use crate::results::Results;
-use crate::{probes, queries};
+use crate::{probes, queries, walks};
 
 /// A checkpoint is due after this many points. Busy stretches of a log get more checkpoints.
 const CHECKPOINT_POINTS: usize = 32;
@@ -80,6 +80,7 @@ impl Cluster {
         results.pin("digest", &self.state.digest());
         queries::pin_answers(self, results);
         probes::pin_effects(self, results);
+        walks::pin_walk(self, results);
         if self.checkpoints.is_multiple_of(RESTART_INTERVAL) {
             self.state.check_invariants();
             let restored = restore(self.state.clone(), 0);
