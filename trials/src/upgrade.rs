@@ -3,6 +3,9 @@
 //! Fails if writes pause too long, states differ or anything is lost. Servers are real processes on
 //! loopback, stopped with SIGTERM as operators do. If the release has them, access control and the
 //! audit log are on, shards move, and an operation runs throughout.
+//!
+//! If this program has a higher feature level, the level rises at the end, and the released program
+//! must refuse the data. Otherwise it must rejoin the cluster.
 
 mod access;
 mod clients;
@@ -132,7 +135,7 @@ impl Bench {
             }
         }
         self.cross_snapshots().await?;
-        self.raise_level().await?;
+        let has_risen = self.raise_level().await?;
         if let Some((shards, operation)) = &mut self.service {
             operation.finish().await?;
             shards.finish().await?;
@@ -142,10 +145,15 @@ impl Bench {
         if self.service.is_some() {
             access::verify_audit_log(&self.servers).await?;
         }
+        if !has_risen {
+            self.exchange(2, released).await?;
+        }
         // Check sessions before a refused server takes CPU time.
         let lost_sessions = self.clients.lost(&self.servers).await?;
         let (lost, written) = self.load.finish().await?;
-        self.refuse_released().await?;
+        if has_risen {
+            self.refuse_released().await?;
+        }
         self.judge(&lost_sessions, lost, written)
     }
 
@@ -231,15 +239,16 @@ impl Bench {
         Ok(())
     }
 
-    /// Lets the feature level rise, with a move and the operation under way.
-    async fn raise_level(&mut self) -> anyhow::Result<()> {
+    /// Lets the feature level rise, with a move and the operation under way. Returns false if this
+    /// program has no higher level than the release.
+    async fn raise_level(&mut self) -> anyhow::Result<bool> {
         let free = Release::This { is_held: false };
         self.exchange(0, free).await?;
         self.exchange(1, free).await?;
         expect_level(&self.servers, self.servers.held_level).await?;
         let level = feature_level(&self.servers, "possible")?;
-        if level <= self.servers.held_level {
-            bail!("this program has no feature level above the release's {level}");
+        if level < self.servers.held_level {
+            bail!("this program's feature level {level} is below the release's");
         }
         if let Some((shards, _)) = &self.service {
             shards.pause_loads().await?;
@@ -249,7 +258,7 @@ impl Bench {
         if let Some((shards, _)) = &self.service {
             shards.resume_loads();
         }
-        Ok(())
+        Ok(level > self.servers.held_level)
     }
 
     /// Checks that the released program refuses the upgraded data, and says why.

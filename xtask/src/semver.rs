@@ -14,8 +14,8 @@ use serde_json::Value;
 
 use crate::workspace;
 
-/// The commit of the last release, 0.2.0.
-const RELEASED: &str = "8fac92f";
+/// The commit of the last release, 0.3.0.
+const RELEASED: &str = "61c5b23";
 
 /// The crates that define the SDK, each with the top-level items that the SDK exposes (`None`:
 /// all). Their other items may change.

@@ -7,7 +7,7 @@ use super::Programs;
 use crate::programs;
 
 /// The commits of the releases, the newest first.
-const RELEASES: [&str; 2] = ["8fac92f", "feae501"];
+const RELEASES: [&str; 3] = ["61c5b23", "8fac92f", "feae501"];
 
 /// Upgrades a cluster from the released program to this one and back, under load.
 #[derive(Clone, Debug, clap::Args)]
@@ -60,7 +60,7 @@ fn words_name_the_released_program() {
     let options = parse("--released /old --keep-logs").unwrap();
     assert_eq!(options.released, Some(PathBuf::from("/old")));
     assert!(options.keep_logs && options.quorate.is_none());
-    assert_eq!(parse("--keep-logs").unwrap().from, "8fac92f");
+    assert_eq!(parse("--keep-logs").unwrap().from, "61c5b23");
     assert_eq!(parse("--from feae501").unwrap().from, "feae501");
     for wrong in [
         "--from main",
