@@ -6,6 +6,7 @@
 //! justifies by a trace. They are planted in a scratch copy; the work tree is only read.
 
 mod detect;
+mod journal;
 mod list;
 mod report;
 mod tree;
@@ -18,6 +19,7 @@ use anyhow::{Context, bail};
 
 use crate::workspace;
 use detect::{Found, Simulator};
+use journal::Journal;
 use list::{Detector, Mutant};
 use report::{Outcome, Verdict};
 use tree::{Edited, Tree};
@@ -39,6 +41,12 @@ pub(crate) struct Options {
     /// Runs only this mutant; may be repeated.
     #[arg(long, value_name = "NAME")]
     only: Vec<String>,
+    /// Plants only the mutants of `coord`, and expects the replay of the released logs to fail.
+    #[arg(long)]
+    replay: bool,
+    /// Skips the mutants that an earlier run caught in the same code.
+    #[arg(long)]
+    resume: bool,
     /// Largest number of seeds per mutant.
     #[arg(long, value_name = "N", default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
@@ -74,14 +82,25 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     }
     let started = Instant::now();
     let mut bench = Bench::set_up(&root, options)?;
-    let clean = bench.prove_clean(&mutants)?;
+    let path = bench.tree.target.with_file_name("caught.jsonl");
+    let conditions = (bench.tree.fingerprint, options.seeds);
+    let mut journal = Journal::open(&path, conditions, options.resume)?;
+    let is_left = |mutant: &&Mutant| journal.outcome_of(mutant).is_none();
+    let clean = bench.prove_clean(mutants.iter().filter(is_left))?;
     let mut outcomes = Vec::new();
     for (at, mutant) in mutants.iter().enumerate() {
-        let outcome = bench.plant(mutant)?;
+        let outcome = match journal.outcome_of(mutant) {
+            Some(outcome) => outcome,
+            None => {
+                let mut outcome = bench.plant(mutant)?;
+                bench.prove_innocent(mutant, &mut outcome)?;
+                journal.append(mutant, &outcome)?;
+                outcome
+            }
+        };
         eprintln!("[{}/{}] {}", at + 1, mutants.len(), report::line(&outcome));
         outcomes.push(outcome);
     }
-    bench.prove_innocent(&mutants, &mut outcomes)?;
     let failures = outcomes
         .iter()
         .filter(|outcome| !outcome.is_caught())
@@ -110,9 +129,12 @@ fn chosen(mutants: Vec<Mutant>, options: &Options) -> anyhow::Result<Vec<Mutant>
         (!options.smoke || mutant.smoke)
             && (options.only.is_empty() || options.only.contains(&mutant.name))
     };
-    let chosen: Vec<_> = mutants.into_iter().filter(is_chosen).collect();
+    let mut chosen: Vec<_> = mutants.into_iter().filter(is_chosen).collect();
+    if options.replay {
+        chosen = chosen.into_iter().filter_map(Mutant::for_replay).collect();
+    }
     if chosen.is_empty() {
-        bail!("no mutant matches both `--smoke` and `--only`");
+        bail!("no mutant matches all of `--smoke`, `--only` and `--replay` that are given");
     }
     Ok(chosen)
 }
@@ -140,10 +162,12 @@ impl<'a> Bench<'a> {
     }
 
     /// Checks that the unmutated code passes, and returns the commands that were run.
-    fn prove_clean(&mut self, mutants: &[Mutant]) -> anyhow::Result<Vec<String>> {
+    fn prove_clean<'m>(
+        &mut self,
+        mutants: impl Iterator<Item = &'m Mutant>,
+    ) -> anyhow::Result<Vec<String>> {
         let mut proven = Vec::new();
         let mut ways: Vec<_> = mutants
-            .iter()
             .map(|mutant| (mutant.detector, mutant.args.clone()))
             .collect();
         ways.sort();
@@ -229,28 +253,22 @@ impl<'a> Bench<'a> {
         Ok(outcome)
     }
 
-    /// Runs each seed that caught a mutant on the unmutated simulator, where it must pass.
-    fn prove_innocent(&self, mutants: &[Mutant], outcomes: &mut [Outcome]) -> anyhow::Result<()> {
-        for outcome in outcomes {
-            let Verdict::Caught {
-                seed: Some(seed), ..
-            } = outcome.verdict
-            else {
-                continue;
-            };
-            let mutant = mutants
-                .iter()
-                .find(|mutant| mutant.name == outcome.name)
-                .expect("an outcome is of a mutant");
-            let simulator = Simulator {
-                binary: &self.clean,
-                seeds: seed..seed + 1,
-                jobs: 1,
-                args: &mutant.args,
-            };
-            if let Found::Failure { by, what, .. } = simulator.run()? {
-                outcome.verdict = Verdict::FailsUnmutated(format!("seed {seed}: {by}: {what}"));
-            }
+    /// Runs the seed that caught a mutant on the unmutated simulator, where it must pass.
+    fn prove_innocent(&self, mutant: &Mutant, outcome: &mut Outcome) -> anyhow::Result<()> {
+        let Verdict::Caught {
+            seed: Some(seed), ..
+        } = outcome.verdict
+        else {
+            return Ok(());
+        };
+        let simulator = Simulator {
+            binary: &self.clean,
+            seeds: seed..seed + 1,
+            jobs: 1,
+            args: &mutant.args,
+        };
+        if let Found::Failure { by, what, .. } = simulator.run()? {
+            outcome.verdict = Verdict::FailsUnmutated(format!("seed {seed}: {by}: {what}"));
         }
         Ok(())
     }

@@ -16,6 +16,19 @@ use super::tree::Tree;
 /// Time limit of a run, because a mutant may cause an endless loop.
 const PATIENCE: Duration = Duration::from_secs(1_800);
 
+/// The profile of all detectors but the replay, which is too short to repay optimisation.
+const PROFILE: &str = "--profile=mutants";
+
+/// The replay's arguments of cargo.
+const REPLAY: [&str; 6] = [
+    "test",
+    "-p",
+    "quorate-codec",
+    "--test",
+    "replay",
+    "--profile=dev",
+];
+
 /// The result of a run.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Found {
@@ -38,7 +51,14 @@ pub(crate) type Built<T> = Result<T, String>;
 pub(crate) fn build_simulator(tree: &Tree) -> anyhow::Result<Built<PathBuf>> {
     Ok(cargo_build(
         tree,
-        &["build", "-p", "quorate-sim", "--bin", "quorate-sim"],
+        &[
+            "build",
+            "-p",
+            "quorate-sim",
+            "--bin",
+            "quorate-sim",
+            PROFILE,
+        ],
     )?
     .map(|()| tree.target.join("mutants/quorate-sim")))
 }
@@ -46,8 +66,8 @@ pub(crate) fn build_simulator(tree: &Tree) -> anyhow::Result<Built<PathBuf>> {
 fn cargo(tree: &Tree, arguments: &[&str]) -> Command {
     let mut command = Command::new("cargo");
     command
+        .arg("--quiet")
         .args(arguments)
-        .args(["--quiet", "--profile", "mutants"])
         .current_dir(&tree.root)
         .env("CARGO_TARGET_DIR", &tree.target)
         // Only one crate changes at a time. A CI script may have disabled this.
@@ -72,6 +92,7 @@ pub(crate) fn command_of(detector: Detector, args: &[String]) -> String {
         Detector::Simulator => "quorate-sim",
         Detector::Model => "quorate-model",
         Detector::Storage => "cargo test -p quorate-storage --lib",
+        Detector::Replay => "cargo test -p quorate-codec --test replay",
     };
     std::iter::once(program)
         .chain(args.iter().map(String::as_str))
@@ -87,7 +108,14 @@ pub(crate) fn run_other(
     match detector {
         Detector::Simulator => unreachable!("the simulator is run over seeds"),
         Detector::Model => {
-            let build = ["build", "-p", "quorate-sim", "--bin", "quorate-model"];
+            let build = [
+                "build",
+                "-p",
+                "quorate-sim",
+                "--bin",
+                "quorate-model",
+                PROFILE,
+            ];
             if let Err(why) = cargo_build(tree, &build)? {
                 return Ok(Err(why));
             }
@@ -96,11 +124,17 @@ pub(crate) fn run_other(
             watch(&mut command, violated_invariant).map(Ok)
         }
         Detector::Storage => {
-            let test = ["test", "-p", "quorate-storage", "--lib"];
+            let test = ["test", "-p", "quorate-storage", "--lib", PROFILE];
             if let Err(why) = cargo_build(tree, &[&test[..], &["--no-run"]].concat())? {
                 return Ok(Err(why));
             }
             watch(&mut cargo(tree, &test), failed_test).map(Ok)
+        }
+        Detector::Replay => {
+            if let Err(why) = cargo_build(tree, &[&REPLAY[..], &["--no-run"]].concat())? {
+                return Ok(Err(why));
+            }
+            watch(cargo(tree, &REPLAY).arg("released_results"), failed_replay).map(Ok)
         }
     }
 }
@@ -267,9 +301,49 @@ fn failed_test(printed: &str) -> Option<Found> {
     })
 }
 
+/// Parses the replay's line ``log NAME, step N: `PART` differs``, or the place of another panic.
+fn failed_replay(printed: &str) -> Option<Found> {
+    let differing = printed.lines().find_map(|line| {
+        let (place, rest) = line.strip_prefix("log ")?.split_once(": `")?;
+        Some((rest.split_once("` differs")?.0, place))
+    });
+    let panicked = || {
+        Some((
+            "assertion",
+            printed.split_once("REPLAY_LOG=")?.1.lines().next()?,
+        ))
+    };
+    let (by, what) = differing.or_else(panicked)?;
+    Some(Found::Failure {
+        by: by.to_owned(),
+        seed: None,
+        what: what.to_owned(),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failed_replay_names_the_part_and_the_place() {
+        let failure = |by: &str, what: &str| Found::Failure {
+            by: by.to_owned(),
+            seed: None,
+            what: what.to_owned(),
+        };
+        let hint = "to see the entry and all its results: REPLAY_LOG=main-3 REPLAY_STEP=7\n";
+        let differs = format!("log main-3, step 7: `events` differs from the release\n{hint}");
+        assert_eq!(
+            failed_replay(&differs),
+            Some(failure("events", "main-3, step 7"))
+        );
+        assert_eq!(
+            failed_replay(hint),
+            Some(failure("assertion", "main-3 REPLAY_STEP=7"))
+        );
+        assert_eq!(failed_replay("test result: ok. 1 passed"), None);
+    }
 
     #[test]
     fn failures_are_read_from_what_detectors_print() {

@@ -12,7 +12,7 @@ use crate::workspace;
 const SIMULATOR_MIN: usize = 25;
 
 /// What must catch the mutant.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Detector {
     /// `quorate-sim` over seeds.
@@ -22,10 +22,13 @@ pub(crate) enum Detector {
     Model,
     /// The tests of `quorate-storage`.
     Storage,
+    /// The replay of the released logs. Only `--replay` selects it.
+    #[serde(skip)]
+    Replay,
 }
 
 /// One replacement in the code.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Hash, Deserialize)]
 pub(crate) struct Change {
     /// The file's path from the root.
     pub(crate) file: String,
@@ -61,6 +64,17 @@ pub(crate) struct Mutant {
 }
 
 impl Mutant {
+    /// The same mistake for the replay to catch, if it is in the replicated state machine.
+    pub(crate) fn for_replay(self) -> Option<Self> {
+        let is_in_coord = |change: &Change| change.file.starts_with("crates/coord/");
+        self.changes().iter().any(is_in_coord).then(|| Self {
+            detector: Detector::Replay,
+            args: Vec::new(),
+            expect: Vec::new(),
+            ..self
+        })
+    }
+
     /// All of its replacements.
     pub(crate) fn changes(&self) -> Vec<Change> {
         let first = Change {

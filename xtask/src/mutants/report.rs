@@ -52,6 +52,7 @@ impl Outcome {
                 Detector::Simulator => by.clone(),
                 Detector::Model => format!("model: {by}"),
                 Detector::Storage => format!("storage: {by}"),
+                Detector::Replay => format!("replay: {by}"),
             },
             Verdict::NotCaught { .. } if self.detector != Detector::Simulator => {
                 "NOT CAUGHT".to_owned()

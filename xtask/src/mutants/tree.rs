@@ -1,6 +1,7 @@
 //! The scratch copy of the work tree. Only changed files are written, to save cargo's work.
 
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -54,6 +55,8 @@ pub(crate) struct Tree {
     pub(crate) root: PathBuf,
     /// The build directory, outside the copy so that it outlives it.
     pub(crate) target: PathBuf,
+    /// A hash of the copied files, without those that cannot affect a detector.
+    pub(crate) fingerprint: u64,
     /// Paths and original texts of the files that are changed now.
     planted: Vec<(String, String)>,
 }
@@ -76,6 +79,7 @@ impl Tree {
         };
         let listed = git(root, arguments)?;
         let mut names = BTreeSet::new();
+        let mut hasher = DefaultHasher::new();
         for name in listed
             .split(|byte| *byte == 0)
             .filter(|name| !name.is_empty())
@@ -91,6 +95,9 @@ impl Tree {
                     Err(error) => return Err(error).with_context(|| format!("read `{name}`")),
                 }
             };
+            if !name.starts_with("xtask/mutants/") && !name.ends_with(".md") {
+                (name, &content).hash(&mut hasher);
+            }
             names.insert(tree.join(name));
             let path = tree.join(name);
             if std::fs::read(&path).ok().as_ref() != Some(&content) {
@@ -109,6 +116,7 @@ impl Tree {
         Ok(Self {
             root: tree,
             target: scratch.join("target"),
+            fingerprint: hasher.finish(),
             planted: Vec::new(),
         })
     }
