@@ -1,8 +1,12 @@
 //! Tries commands on copies of the state at a checkpoint. A log has few elections in rare states;
 //! these commands provoke one in each state that it reaches.
 
-use quorate_coord::{Command, Envelope, RequestKey, State};
-use quorate_types::{ContractVersion, NodeAdmission, Principal, TraceId, TransferMode};
+use quorate_coord::{
+    Command, Envelope, OperationAction, OperationActionKind, OperationCommand, RequestKey, State,
+};
+use quorate_types::{
+    ContractVersion, NodeAdmission, Phase, Principal, TenureNumber, TraceId, TransferMode,
+};
 
 use crate::results::Results;
 use crate::run::{Cluster, pin_events};
@@ -36,7 +40,34 @@ fn commands(cluster: &Cluster) -> Vec<(u64, Command)> {
         moves_max: 4,
     };
     commands.extend([(0, rebalance), (60_000, Command::Advance)]);
+    commands.extend(stale_commands(cluster).map(|command| (0, command)));
     commands
+}
+
+/// What a leader may propose from an outdated view: the end of another tenure, and any step.
+fn stale_commands(cluster: &Cluster) -> impl Iterator<Item = Command> {
+    let state = &cluster.state;
+    let revoking = state.groups().find(|group| group.phase == Phase::Revoking);
+    let vacate = revoking
+        .and_then(|group| group.tenure_key())
+        .map(|mut tenure| {
+            tenure.number = TenureNumber(tenure.number.0 - 1);
+            let (term, tenures) = (state.applied().1, vec![tenure]);
+            Command::VacateTenures { term, tenures }
+        });
+    let running = state
+        .operations()
+        .filter(|(_, operation)| !operation.is_over);
+    let begin = cluster.pick(10, running).and_then(|(number, operation)| {
+        let step = cluster.pick(11, 0..operation.steps.len() as u32)?;
+        let action = OperationAction {
+            operation: number,
+            undoes: operation.undoes,
+            kind: OperationActionKind::Begin(step),
+        };
+        Some(Command::Operations(OperationCommand::Planned(vec![action])))
+    });
+    vacate.into_iter().chain(begin)
 }
 
 /// A command that needs no permission, at the state's time.
