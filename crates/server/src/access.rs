@@ -208,7 +208,7 @@ pub const CALLS: &[(&str, Needs)] = &[
 static BY_PATH: LazyLock<HashMap<&str, Needs>> = LazyLock::new(|| CALLS.iter().copied().collect());
 
 /// What a path needs; `None` if there is no such call.
-fn needs(path: &str) -> Option<Needs> {
+pub(crate) fn needs(path: &str) -> Option<Needs> {
     let with_parameters = ["/leader/", "/record/", "/api/"];
     let call = with_parameters.iter().find(|call| path.starts_with(**call));
     BY_PATH.get(call.unwrap_or(&path)).copied()
@@ -229,7 +229,7 @@ pub(crate) enum Refused {
 }
 
 /// Calls by which operators look at a server, also at one without a majority.
-const DIAGNOSES: &[&str] = &[
+pub(crate) const DIAGNOSES: &[&str] = &[
     "/version",
     "/metrics",
     "/quorate.v1.Quorate/Status",
@@ -240,7 +240,7 @@ const DIAGNOSES: &[&str] = &[
 ];
 /// Streams of keep-alives. Without credentials they need not wait for a server to catch up: a
 /// delay could cost sessions, and they give no access to keys or groups.
-const KEEP_ALIVES: &[&str] = &[
+pub(crate) const KEEP_ALIVES: &[&str] = &[
     "/quorate.v1.Quorate/Node",
     "/etcdserverpb.Lease/LeaseKeepAlive",
 ];

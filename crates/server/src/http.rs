@@ -10,6 +10,8 @@ mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
 pub(crate) mod pacer;
+#[cfg(test)]
+mod policy_tests;
 mod record;
 mod request_size;
 mod send_away;

@@ -22,7 +22,7 @@ use crate::etcd;
 const KEPT_MAX: u64 = 200_000;
 
 /// Calls that need no state, so every server answers them.
-const SERVED_BY_ALL: [&str; 3] = [
+pub(crate) const SERVED_BY_ALL: [&str; 3] = [
     "/quorate.v1.Quorate/Status",
     "/quorate.v1.Quorate/Contract",
     "/etcdserverpb.Maintenance/Status",

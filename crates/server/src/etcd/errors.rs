@@ -15,7 +15,7 @@ use tonic::{Code, Status};
 /// How etcd refuses calls at a learner, which a server without state resembles.
 const NOT_SERVED: &str = "etcdserver: rpc not supported for learner";
 /// For these streams clients try another server only after `UNAVAILABLE`.
-const STREAMS: [&str; 5] = [
+pub(crate) const STREAMS: [&str; 5] = [
     "/etcdserverpb.KV/RangeStream",
     "/etcdserverpb.Watch/Watch",
     "/etcdserverpb.Lease/LeaseKeepAlive",

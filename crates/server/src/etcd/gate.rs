@@ -21,9 +21,9 @@ use crate::{access, witness};
 
 /// Path prefixes of the methods that [`Gate::call`] serves.
 const KV: &str = "/etcdserverpb.KV/";
-const LEASE: &str = "/etcdserverpb.Lease/";
-const LOGIN: &str = "/etcdserverpb.Auth/Authenticate";
-const WATCHES: [&str; 2] = [
+pub(crate) const LEASE: &str = "/etcdserverpb.Lease/";
+pub(crate) const LOGIN: &str = "/etcdserverpb.Auth/Authenticate";
+pub(crate) const WATCHES: [&str; 2] = [
     "/etcdserverpb.Watch/Watch",
     "/v3electionpb.Election/Observe",
 ];
