@@ -1,13 +1,13 @@
 //! Access control at the client port: who calls, and what each call needs.
 //!
-//! Every path has a row in [`CALLS`]; without one it is not served. Here a caller needs the role for
-//! some groups at least. For which groups it is needed, the state decides: on apply for changes, and
-//! in the version that answers for reads.
+//! A path's [`Policy`] says what it needs. Here a caller must have the role for at least one group.
+//! The state decides for which groups it is needed: on apply for changes, and in the version that
+//! answers for reads.
 
-use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -20,199 +20,9 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use crate::api::ApiState;
+use crate::policy::Needs::{Admin, Nothing, Role, User};
+use crate::policy::{Policy, Tag};
 use crate::{etcd, witness};
-
-/// What a call needs while access control is on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Needs {
-    /// Nothing: probes, and logging in.
-    Nothing,
-    /// To be a user. Rights to keys are checked with each key.
-    User,
-    /// To be an administrator.
-    Admin,
-    /// A role that allows this.
-    Role(Action),
-}
-
-use Needs::{Admin, Nothing, Role, User};
-
-/// Every call of the client port. Calls of the JSON gateway are those of etcd's services.
-pub const CALLS: &[(&str, Needs)] = &[
-    ("/livez", Nothing),
-    ("/readyz", Nothing),
-    ("/health", Nothing),
-    ("/grpc.health.v1.Health/Check", Nothing),
-    ("/grpc.health.v1.Health/Watch", Nothing),
-    ("/version", Role(Action::View)),
-    ("/metrics", Role(Action::View)),
-    ("/leader/", Role(Action::View)),
-    ("/.well-known/jwks.json", Role(Action::View)),
-    ("/record/", Role(Action::View)),
-    ("/api/", Role(Action::View)),
-    ("/quorate.v1.Quorate/GetHistory", Role(Action::View)),
-    ("/quorate.v1.Quorate/ReportLag", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/Node", Role(Action::Contend)),
-    (
-        "/quorate.v1.Quorate/CreateGroups",
-        Role(Action::CreateGroup),
-    ),
-    ("/quorate.v1.Quorate/UpdateGroup", Role(Action::UpdateGroup)),
-    ("/quorate.v1.Quorate/DeleteGroup", Role(Action::DeleteGroup)),
-    ("/quorate.v1.Quorate/GetGroup", Role(Action::View)),
-    ("/quorate.v1.Quorate/ListGroups", Role(Action::View)),
-    ("/quorate.v1.Quorate/WatchGroups", Role(Action::View)),
-    ("/quorate.v1.Quorate/ExplainGroup", Role(Action::View)),
-    ("/quorate.v1.Quorate/TransferGroup", Role(Action::Transfer)),
-    (
-        "/quorate.v1.Quorate/AbortTransfer",
-        Role(Action::AbortTransfer),
-    ),
-    ("/quorate.v1.Quorate/Rebalance", Role(Action::Rebalance)),
-    ("/quorate.v1.Quorate/ListNodes", Role(Action::View)),
-    ("/quorate.v1.Quorate/AdmitNode", Role(Action::AdmitNode)),
-    (
-        "/quorate.v1.Quorate/RevokeSession",
-        Role(Action::RevokeSession),
-    ),
-    ("/quorate.v1.Quorate/Status", Role(Action::View)),
-    ("/quorate.v1.Quorate/ListWarnings", Role(Action::View)),
-    (
-        "/quorate.v1.Quorate/TransferLeader",
-        Role(Action::TransferLeader),
-    ),
-    (
-        "/quorate.v1.Quorate/ChangeMembers",
-        Role(Action::ChangeMembers),
-    ),
-    ("/quorate.v1.Quorate/Contract", Role(Action::View)),
-    (
-        "/quorate.v1.Quorate/ChangeAccess",
-        Role(Action::ChangeAccess),
-    ),
-    ("/quorate.v1.Quorate/ListAccess", Role(Action::ChangeAccess)),
-    ("/quorate.v1.Quorate/ListChanges", Role(Action::View)),
-    // Who may decide depends on the change, so it is checked on apply.
-    ("/quorate.v1.Quorate/DecideChange", User),
-    // For who leads the group, and for operators: checked by the state that is proven.
-    ("/quorate.v1.Quorate/ProveTenure", User),
-    ("/quorate.v1.Quorate/ListKeys", Role(Action::View)),
-    ("/quorate.v1.Quorate/ListKeyHistory", Role(Action::View)),
-    ("/quorate.v1.Quorate/ReadRecord", Role(Action::View)),
-    ("/quorate.v1.Quorate/ProveRecord", Role(Action::View)),
-    ("/quorate.v1.Quorate/StartOperation", Role(Action::Operate)),
-    ("/quorate.v1.Quorate/ListOperations", Role(Action::View)),
-    ("/quorate.v1.Quorate/SteerOperation", Role(Action::Operate)),
-    // For who has the session, which is checked with it.
-    ("/quorate.v1.Quorate/OfferSteps", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/TakeSteps", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/ReportStep", Role(Action::Contend)),
-    (
-        "/quorate.v1.Quorate/CreateShards",
-        Role(Action::CreateGroup),
-    ),
-    ("/quorate.v1.Quorate/ListShards", Role(Action::View)),
-    // Deleting a set takes another right, which is checked on apply.
-    ("/quorate.v1.Quorate/SteerShards", User),
-    ("/quorate.v1.Quorate/HostShards", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/TakeShards", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/FinishMerge", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/HostReplicas", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/ReportReplicas", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/WatchRoutes", Role(Action::View)),
-    ("/quorate.v1.Quorate/PageShards", Role(Action::View)),
-    ("/quorate.v1.Quorate/ListBlocked", Role(Action::View)),
-    (
-        "/quorate.v1.Quorate/AcceptLoss",
-        Role(Action::ForcedTransfer),
-    ),
-    ("/quorate.v1.Quorate/ListDivergences", Role(Action::View)),
-    ("/quorate.v1.Quorate/ReportTail", Role(Action::Contend)),
-    (
-        "/quorate.v1.Quorate/SteerDivergence",
-        Role(Action::Transfer),
-    ),
-    ("/quorate.v1.Quorate/GetOverload", Role(Action::View)),
-    ("/quorate.v1.Quorate/ResizeSet", User),
-    ("/quorate.v1.Quorate/PinMode", Role(Action::Operate)),
-    ("/quorate.v1.Quorate/LimitRate", Role(Action::ChangeAccess)),
-    (
-        "/quorate.v1.Quorate/ReleaseName",
-        Role(Action::ChangeAccess),
-    ),
-    (
-        "/quorate.v1.Quorate/StartPacedOperation",
-        Role(Action::Operate),
-    ),
-    ("/quorate.v1.Quorate/DescribeOperations", Role(Action::View)),
-    ("/quorate.v1.Quorate/CancelOperation", Role(Action::Operate)),
-    ("/quorate.v1.Quorate/ExcludeNode", Role(Action::Operate)),
-    ("/quorate.v1.Quorate/ForgetAgent", Role(Action::Operate)),
-    ("/quorate.v1.Quorate/ListSetAgents", Role(Action::View)),
-    ("/quorate.v1.Quorate/OfferAgent", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/TakeOrders", Role(Action::Contend)),
-    ("/quorate.v1.Quorate/EndStep", Role(Action::Contend)),
-    ("/etcdserverpb.KV/Range", User),
-    ("/etcdserverpb.KV/RangeStream", User),
-    ("/etcdserverpb.KV/Put", User),
-    ("/etcdserverpb.KV/DeleteRange", User),
-    ("/etcdserverpb.KV/Txn", User),
-    ("/etcdserverpb.KV/Compact", Admin),
-    ("/etcdserverpb.Watch/Watch", User),
-    ("/etcdserverpb.Lease/LeaseGrant", User),
-    ("/etcdserverpb.Lease/LeaseRevoke", User),
-    ("/etcdserverpb.Lease/LeaseKeepAlive", User),
-    ("/etcdserverpb.Lease/LeaseTimeToLive", User),
-    ("/etcdserverpb.Lease/LeaseLeases", User),
-    ("/etcdserverpb.Cluster/MemberAdd", Admin),
-    ("/etcdserverpb.Cluster/MemberRemove", Admin),
-    ("/etcdserverpb.Cluster/MemberUpdate", Admin),
-    ("/etcdserverpb.Cluster/MemberList", User),
-    ("/etcdserverpb.Cluster/MemberPromote", Admin),
-    // Users may list alarms; only administrators may change them.
-    ("/etcdserverpb.Maintenance/Alarm", User),
-    ("/etcdserverpb.Maintenance/Status", User),
-    ("/etcdserverpb.Maintenance/Defragment", Admin),
-    ("/etcdserverpb.Maintenance/Hash", Admin),
-    ("/etcdserverpb.Maintenance/HashKV", Admin),
-    ("/etcdserverpb.Maintenance/Snapshot", Admin),
-    ("/etcdserverpb.Maintenance/MoveLeader", Admin),
-    ("/etcdserverpb.Maintenance/Downgrade", Admin),
-    ("/etcdserverpb.Auth/AuthEnable", Admin),
-    ("/etcdserverpb.Auth/AuthDisable", Admin),
-    ("/etcdserverpb.Auth/AuthStatus", Nothing),
-    ("/etcdserverpb.Auth/Authenticate", Nothing),
-    ("/etcdserverpb.Auth/UserAdd", Admin),
-    // Users may look at themselves, and at their own roles.
-    ("/etcdserverpb.Auth/UserGet", User),
-    ("/etcdserverpb.Auth/UserList", Admin),
-    ("/etcdserverpb.Auth/UserDelete", Admin),
-    ("/etcdserverpb.Auth/UserChangePassword", Admin),
-    ("/etcdserverpb.Auth/UserGrantRole", Admin),
-    ("/etcdserverpb.Auth/UserRevokeRole", Admin),
-    ("/etcdserverpb.Auth/RoleAdd", Admin),
-    ("/etcdserverpb.Auth/RoleGet", User),
-    ("/etcdserverpb.Auth/RoleList", Admin),
-    ("/etcdserverpb.Auth/RoleDelete", Admin),
-    ("/etcdserverpb.Auth/RoleGrantPermission", Admin),
-    ("/etcdserverpb.Auth/RoleRevokePermission", Admin),
-    ("/v3electionpb.Election/Campaign", User),
-    ("/v3electionpb.Election/Proclaim", User),
-    ("/v3electionpb.Election/Leader", User),
-    ("/v3electionpb.Election/Observe", User),
-    ("/v3electionpb.Election/Resign", User),
-    ("/v3lockpb.Lock/Lock", User),
-    ("/v3lockpb.Lock/Unlock", User),
-];
-
-static BY_PATH: LazyLock<HashMap<&str, Needs>> = LazyLock::new(|| CALLS.iter().copied().collect());
-
-/// What a path needs; `None` if there is no such call.
-pub(crate) fn needs(path: &str) -> Option<Needs> {
-    let with_parameters = ["/leader/", "/record/", "/api/"];
-    let call = with_parameters.iter().find(|call| path.starts_with(**call));
-    BY_PATH.get(call.unwrap_or(&path)).copied()
-}
 
 /// Why a call was refused at the port.
 pub(crate) enum Refused {
@@ -228,39 +38,26 @@ pub(crate) enum Refused {
     Behind(ApiError),
 }
 
-/// Calls by which operators look at a server, also at one without a majority.
-pub(crate) const DIAGNOSES: &[&str] = &[
-    "/version",
-    "/metrics",
-    "/quorate.v1.Quorate/Status",
-    "/quorate.v1.Quorate/ListWarnings",
-    "/quorate.v1.Quorate/Contract",
-    "/etcdserverpb.Cluster/MemberList",
-    "/etcdserverpb.Maintenance/Status",
-];
-/// Streams of keep-alives. Without credentials they need not wait for a server to catch up: a
-/// delay could cost sessions, and they give no access to keys or groups.
-pub(crate) const KEEP_ALIVES: &[&str] = &[
-    "/quorate.v1.Quorate/Node",
-    "/etcdserverpb.Lease/LeaseKeepAlive",
-];
 /// How long a refusal waits for this server to have all that is committed.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 
 fn shows_credentials(request: &Request) -> bool {
     let principal = request.extensions().get::<Principal>();
     etcd::shows_token(request.headers())
-        || principal.is_some_and(|it| *it != crate::tls::anonymous())
+        || principal.is_some_and(|principal| *principal != crate::tls::anonymous())
 }
 
 /// Holds a caller back until this server has caught up after its start. Before that it has the
 /// users and roles of its last snapshot, in which access control may even be off.
-pub(crate) async fn await_rights(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
-    let path = request.uri().path();
+pub(crate) async fn await_rights(
+    api: &ApiState,
+    policy: &Policy,
+    request: &mut Request,
+) -> Result<(), Refused> {
     if api.contact.has_caught_up()
-        || KEEP_ALIVES.contains(&path) && !shows_credentials(request)
-        || needs(path).is_none_or(|it| it == Nothing)
-        || DIAGNOSES.contains(&path)
+        || policy.has(Tag::KeepAlives) && !shows_credentials(request)
+        || policy.needs.is_none_or(|needs| needs == Nothing)
+        || policy.has(Tag::Diagnosis)
         || witness::refusal(api).is_some()
     {
         return Ok(());
@@ -272,8 +69,12 @@ pub(crate) async fn await_rights(api: &ApiState, request: &mut Request) -> Resul
 ///
 /// # Errors
 /// [`Refused`]: the call must not be served.
-pub(crate) async fn admit(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
-    let judged = match judge(api, request).await {
+pub(crate) async fn admit(
+    api: &ApiState,
+    policy: &Policy,
+    request: &mut Request,
+) -> Result<(), Refused> {
+    let judged = match judge(api, policy, request).await {
         // Clients take a refusal as final, so it must not come from a server that lags.
         Err(Refused::Stranger | Refused::BadToken | Refused::Denied(_))
             if shows_credentials(request) && witness::refusal(api).is_none() =>
@@ -288,13 +89,11 @@ pub(crate) async fn admit(api: &ApiState, request: &mut Request) -> Result<(), R
                 let error = ApiError::new(ApiErrorKind::Behind, message);
                 return Err(Refused::Behind(error.retry_after_ms(100)));
             }
-            judge(api, request).await
+            judge(api, policy, request).await
         }
         judged => judged,
     };
-    // Clients probe a server with this call before they log in.
-    let is_probe =
-        || request.uri().path() == "/quorate.v1.Quorate/Contract" && !shows_credentials(request);
+    let is_probe = || policy.has(Tag::Probe) && !shows_credentials(request);
     if matches!(judged, Err(Refused::Stranger | Refused::Denied(_))) && !is_probe() {
         api.note_denied(&caller_of(request), request.uri().path());
     }
@@ -320,7 +119,7 @@ impl Admitted {
     /// Has the call recorded if it was denied.
     pub(crate) fn note(self, api: &ApiState, response: &Response) {
         let status = Status::from_header_map(response.headers());
-        match status.filter(|it| it.code() == tonic::Code::PermissionDenied) {
+        match status.filter(|status| status.code() == tonic::Code::PermissionDenied) {
             Some(status) => {
                 api.note_denied(&self.0, &format!("{}: {}", self.1.path(), status.message()));
             }
@@ -333,8 +132,8 @@ impl Admitted {
 }
 
 /// Like [`admit`], by this server's newest version.
-async fn judge(api: &ApiState, request: &mut Request) -> Result<(), Refused> {
-    let needs = needs(request.uri().path()).ok_or(Refused::Unknown)?;
+async fn judge(api: &ApiState, policy: &Policy, request: &mut Request) -> Result<(), Refused> {
+    let needs = policy.needs.ok_or(Refused::Unknown)?;
     if needs == Nothing {
         return Ok(());
     }
@@ -380,12 +179,13 @@ pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
 /// Guards the native calls and the HTTP routes.
 pub(crate) async fn guard(
     State(api): State<Arc<ApiState>>,
+    Extension(policy): Extension<&'static Policy>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let is_grpc = is_grpc(request.headers());
-    let admitted = match await_rights(&api, &mut request).await {
-        Ok(()) => admit(&api, &mut request).await,
+    let admitted = match await_rights(&api, policy, &mut request).await {
+        Ok(()) => admit(&api, policy, &mut request).await,
         behind => behind,
     };
     let Err(refused) = admitted else {
@@ -498,40 +298,4 @@ pub(crate) fn allow_waiter(
 /// Whether a caller may see the groups with this prefix.
 pub(crate) fn may_view(state: &quorate_coord::State, caller: &Principal, on: &str) -> bool {
     state.allow(caller, Action::View, Some(on)).is_ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use prost_reflect::DescriptorPool;
-
-    use super::*;
-
-    #[test]
-    fn every_call_of_the_protos_has_a_row_and_no_other() {
-        let pool = DescriptorPool::decode(quorate_wire::etcd::FILE_DESCRIPTOR_SET).unwrap();
-        let etcd = pool.services().flat_map(|service| {
-            let name = service.full_name().to_owned();
-            let paths = service
-                .methods()
-                .map(|method| format!("/{name}/{}", method.name()));
-            paths.collect::<Vec<_>>()
-        });
-        let native = include_str!("../../../proto/quorate/v1/service.proto");
-        let native = native
-            .lines()
-            .filter_map(|line| line.trim().strip_prefix("rpc ")?.split_once('('))
-            .map(|(name, _)| format!("/quorate.v1.Quorate/{name}"));
-        let expected: BTreeSet<String> = etcd.chain(native).collect();
-        let others = ["/leader/", "/record/", "/api/", "/.well-known/jwks.json"];
-        let is_of_protos = |path: &&str| {
-            let is_call = path.matches('/').count() == 2 && !path.contains("Health");
-            is_call && !others.contains(path)
-        };
-        let rows = CALLS.iter().map(|(path, _)| *path);
-        let rows: BTreeSet<String> = rows.filter(is_of_protos).map(str::to_owned).collect();
-        assert_eq!(rows, expected);
-        assert_eq!(BY_PATH.len(), CALLS.len(), "a path has two rows");
-    }
 }

@@ -16,17 +16,14 @@ use quorate_types::{
     Action, ClusterEpoch, ClusterId, ClusterTime, ContractVersion, DriftBound, FeatureLevel,
     LogIndex, Principal, ReplicaId, Revision, SessionKey,
 };
-use quorate_wire::ProofKeys;
-use quorate_wire::api::{
-    self, Api, ApiError, ApiErrorKind, ApiStream, Caller, Done, Freshness, Moving, Mutation,
-};
-use tokio_stream::StreamExt as _;
+use quorate_wire::api::{self, ApiError, ApiErrorKind, Caller, Done, Freshness, Moving, Mutation};
 
 mod answer_size;
 mod approvals;
 mod calls;
 mod convert;
 pub(crate) mod deltas;
+mod dispatch;
 pub(crate) mod divergences;
 mod explain;
 mod handlers;

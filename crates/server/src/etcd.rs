@@ -26,8 +26,8 @@ mod cluster;
 mod compaction;
 mod convert;
 mod election;
-pub(crate) mod errors;
-pub(crate) mod gate;
+mod errors;
+mod gate;
 mod gateway;
 mod group_history;
 mod keep_alives;
@@ -61,7 +61,6 @@ pub(crate) use errors::{
     behind, not_served, of_auth as refused_by_auth, of_refusal, of_refused_stream,
 };
 pub(crate) use gate::Gate;
-pub use gateway::json_paths;
 pub(crate) use group_history::trim_group_history_forever;
 pub(crate) use maintenance::alarm_name;
 

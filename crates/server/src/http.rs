@@ -6,12 +6,9 @@
 mod console;
 mod gzip;
 pub(crate) mod headers;
-mod kind;
 pub(crate) mod limits;
 pub(crate) mod meter;
 pub(crate) mod pacer;
-#[cfg(test)]
-mod policy_tests;
 mod record;
 mod request_size;
 mod send_away;
@@ -47,7 +44,6 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::codegen::Service as _;
 
-use self::kind::Kind;
 use self::meter::Meter;
 use self::pacer::{Paced, Pacer, Pacers, yield_to_ready};
 pub(crate) use self::send_away::Connection;
@@ -60,6 +56,7 @@ use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
 use crate::etcd::{Etcd, Gate};
 use crate::metrics::Metrics;
+use crate::policy::{Kind, Policy, Tag};
 use crate::stop::{ErrorChain, Stop};
 use crate::throttle::Throttle;
 use crate::tls::{Names, Port};
@@ -116,15 +113,15 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             retry_age_ms: (request.headers().get(&headers::RETRY_AGE))
                 .and_then(|it| it.to_str().ok()?.parse().ok()),
         };
-        if Gate::is_for_leases(request.uri().path()) {
+        let policy = Policy::of(request.uri().path());
+        if policy.has(Tag::ForLeases) {
             request.extensions_mut().insert(self.connection.clone());
         }
         // Behind a load balancer, only a new connection leads to another server.
         if routes.gate.as_ref().is_some_and(Gate::is_stuck) {
             self.connection.send_away(false);
         }
-        let kind = Kind::of(request.uri().path());
-        let is_stream = kind::streams_requests(request.uri().path());
+        let is_stream = policy.has(Tag::StreamsRequests);
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
             // Other requests count inflated for as long as their call lasts.
@@ -133,28 +130,31 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 Some(admission) => admission.check_inflated(bytes),
                 None => Ok(()),
             };
-            let request = match gzip::is_used(request.headers()) {
+            let mut request = match gzip::is_used(request.headers()) {
                 true => request.map(|body| gzip::inflated(body, check_inflated)),
                 false => request,
             };
             Box::pin(async move {
                 match &routes.gate {
-                    Some(gate) if Gate::serves(request.uri().path()) => gate.call(request).await,
-                    _ => routes.router.clone().call(request).await.into_response(),
+                    Some(gate) if policy.is_direct() => gate.call(policy, request).await,
+                    _ => {
+                        request.extensions_mut().insert(policy);
+                        routes.router.clone().call(request).await.into_response()
+                    }
                 }
             })
         };
         // A connection takes memory too.
-        if kind.is_vital() && !self.routes.admission.is_at_limit() {
+        if policy.kind.is_vital() && !self.routes.admission.is_at_limit() {
             self.slot.protect();
         }
         // Probes, polls and the console would drown the calls that people look for.
-        let is_api = !origin.is_json || request.uri().path().starts_with("/v3");
-        let traced = match kind {
+        let is_api = !origin.is_json || policy.has(Tag::Gateway);
+        let traced = match policy.kind {
             Kind::Vital | Kind::KeepAlive | Kind::Stream => None,
             _ => self.routes.traces.of_call(&request, is_api),
         };
-        let serving = Arc::clone(&self.meter).serve(kind, request, handler);
+        let serving = Arc::clone(&self.meter).serve(policy, request, handler);
         let serving = ORIGIN.scope(origin, serving);
         match traced {
             Some(traced) => Box::pin(traced.run(serving).map(Ok)),

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -16,17 +17,11 @@ use tonic::Status;
 
 use crate::api::ApiState;
 use crate::etcd;
+use crate::policy::{Policy, Tag};
 
 /// From this many committed entries kept for one member, operators are warned. It is several times
 /// what any other server keeps.
 const KEPT_MAX: u64 = 200_000;
-
-/// Calls that need no state, so every server answers them.
-pub(crate) const SERVED_BY_ALL: [&str; 3] = [
-    "/quorate.v1.Quorate/Status",
-    "/quorate.v1.Quorate/Contract",
-    "/etcdserverpb.Maintenance/Status",
-];
 
 /// Why this server cannot serve state, if so.
 ///
@@ -49,10 +44,11 @@ pub(crate) fn refusal(api: &ApiState) -> Option<ApiError> {
 /// Refuses calls of the native API that this server cannot serve.
 pub(crate) async fn guard(
     State(api): State<Arc<ApiState>>,
+    Extension(policy): Extension<&'static Policy>,
     request: Request,
     next: Next,
 ) -> Response {
-    match refused(&api, &request) {
+    match refused(&api, policy) {
         Some(error) => quorate_wire::refusal(error).into_http::<Body>(),
         None => next.run(request).await,
     }
@@ -60,17 +56,12 @@ pub(crate) async fn guard(
 
 /// The refusal of a call of the etcd API that this server cannot serve, so that etcd's clients try
 /// another server.
-pub(crate) fn refuse_etcd(api: &ApiState, request: &Request) -> Option<Status> {
-    let error = refused(api, request)?;
-    Some(etcd::not_served(
-        error,
-        request.uri().path(),
-        request.headers(),
-    ))
+pub(crate) fn refuse_etcd(api: &ApiState, policy: &Policy, request: &Request) -> Option<Status> {
+    refused(api, policy).map(|error| etcd::not_served(error, policy, request.headers()))
 }
 
-fn refused(api: &ApiState, request: &Request) -> Option<ApiError> {
-    refusal(api).filter(|_| !SERVED_BY_ALL.contains(&request.uri().path()))
+fn refused(api: &ApiState, policy: &Policy) -> Option<ApiError> {
+    refusal(api).filter(|_| !policy.has(Tag::OnWitness))
 }
 
 /// The member for which witnesses keep too many entries, if any.

@@ -86,397 +86,77 @@ pub const PAGE_MAX: u32 = 1_000;
 /// A stream that can end with an error.
 pub type ApiStream<T> = Pin<Box<dyn Stream<Item = Result<T, ApiError>> + Send + 'static>>;
 
-/// The calls that a server implements. Requests have been validated: names, sizes and limits are
-/// right.
-#[tonic::async_trait]
-pub trait Api: Send + Sync + 'static {
-    /// The stream of one session. `up` ends when the node disconnects. An error in it is a message
-    /// that could not be decoded.
-    async fn node(
-        &self,
-        caller: Caller,
-        up: ApiStream<NodeUp>,
-    ) -> Result<ApiStream<NodeDown>, ApiError>;
-    /// [`node`](Self::node) with the messages about replica sets. This is what the service calls.
-    async fn session(
-        &self,
-        caller: Caller,
-        up: ApiStream<NodeUp>,
-    ) -> Result<ApiStream<SessionDown>, ApiError> {
-        let down = self.node(caller, up).await?;
-        Ok(Box::pin(down.map(|it| it.map(SessionDown::Plain))))
-    }
-    /// Creates groups: all of them, or none if one fails.
-    async fn create_groups(&self, caller: Caller, request: CreateGroups) -> Result<Done, ApiError>;
-    /// Replaces a group's spec.
-    async fn update_group(&self, caller: Caller, request: UpdateGroup) -> Result<Done, ApiError>;
-    /// Deletes a group.
-    async fn delete_group(&self, caller: Caller, request: DeleteGroup) -> Result<Done, ApiError>;
-    /// Reads one group.
-    async fn get_group(&self, caller: Caller, request: GetGroup) -> Result<GroupDetail, ApiError>;
-    /// Reads groups, sorted by name.
-    async fn list_groups(&self, caller: Caller, request: ListGroups)
-    -> Result<GroupPage, ApiError>;
-    /// Watches groups.
-    async fn watch_groups(
-        &self,
-        caller: Caller,
-        request: WatchGroups,
-    ) -> Result<ApiStream<WatchItem>, ApiError>;
-    /// Explains who leads a group, and why.
-    async fn explain_group(
-        &self,
-        caller: Caller,
-        request: ExplainGroup,
-    ) -> Result<Explanation, ApiError>;
-    /// Moves a group's leadership.
-    async fn transfer_group(
-        &self,
-        caller: Caller,
-        request: TransferGroup,
-    ) -> Result<Done, ApiError>;
-    /// Cancels a pending handover.
-    async fn abort_transfer(
-        &self,
-        caller: Caller,
-        request: AbortTransfer,
-    ) -> Result<Done, ApiError>;
-    /// Starts handovers from nodes that hold more than their share.
-    async fn rebalance(&self, caller: Caller, request: Rebalance) -> Result<Moving, ApiError>;
-    /// Reads all nodes.
-    async fn list_nodes(&self, caller: Caller, freshness: Freshness) -> Result<NodeList, ApiError>;
-    /// Opens, cordons or drains a node.
-    async fn admit_node(&self, caller: Caller, request: AdmitNode) -> Result<Done, ApiError>;
-    /// Ends a node's session.
-    async fn revoke_session(
-        &self,
-        caller: Caller,
-        request: RevokeSession,
-    ) -> Result<Done, ApiError>;
-    /// Returns this server's status.
-    async fn status(&self, caller: Caller) -> Result<ServerStatus, ApiError>;
-    /// Returns this server's problems that need an operator.
-    async fn list_warnings(&self, _caller: Caller) -> Result<Vec<Warning>, ApiError> {
-        Ok(Vec::new())
-    }
-    /// What this server has seen of failovers, pauses and growth.
-    async fn get_history(
-        &self,
-        _caller: Caller,
-        _request: GetHistory,
-    ) -> Result<HistoryDocument, ApiError> {
-        Err(ApiError::invalid("this server keeps no history"))
-    }
-    /// Shows a database's replicas in this server's console.
-    async fn report_lag(&self, _caller: Caller, _request: ReportLag) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no console"))
-    }
-    /// Makes another server the leader of the backbone.
-    async fn transfer_leader(
-        &self,
-        caller: Caller,
-        request: TransferLeader,
-    ) -> Result<(), ApiError>;
-    /// Changes the membership.
-    async fn change_members(
-        &self,
-        caller: Caller,
-        request: ChangeMembers,
-    ) -> Result<Membership, ApiError>;
-    /// Returns the transitions of the lifecycle.
-    async fn contract(&self, caller: Caller) -> Result<Contract, ApiError>;
-    /// Changes users' roles, or turns access control on or off.
-    async fn change_access(
-        &self,
-        _caller: Caller,
-        _request: ChangeAccess,
-    ) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no access control"))
-    }
-    /// Reads all users' roles.
-    async fn list_access(
-        &self,
-        _caller: Caller,
-        _request: ListAccess,
-    ) -> Result<AccessList, ApiError> {
-        Err(ApiError::invalid("this server has no access control"))
-    }
-    /// Reads the changes that wait for approvals.
-    async fn list_changes(
-        &self,
-        _caller: Caller,
-        _request: ListChanges,
-    ) -> Result<ChangeList, ApiError> {
-        Err(ApiError::invalid("this server has no access control"))
-    }
-    /// Decides about a change that waits for approvals.
-    async fn decide_change(
-        &self,
-        _caller: Caller,
-        _request: DecideChange,
-    ) -> Result<Decided, ApiError> {
-        Err(ApiError::invalid("this server has no access control"))
-    }
-    /// Proves that a group's leader leads it.
-    async fn prove_tenure(
-        &self,
-        _caller: Caller,
-        _request: ProveTenure,
-    ) -> Result<SignedProof, ApiError> {
-        Err(ApiError::invalid("this server signs no proofs"))
-    }
-    /// Reads the keys that verify proofs.
-    async fn list_keys(&self, _caller: Caller, _request: ListKeys) -> Result<ProofKeys, ApiError> {
-        Err(ApiError::invalid("this server signs no proofs"))
-    }
-    /// Lists all keys that the servers have had.
-    async fn list_key_history(
-        &self,
-        _caller: Caller,
-        _request: ListKeys,
-    ) -> Result<KeyHistory, ApiError> {
-        Err(ApiError::invalid("this server keeps no history of keys"))
-    }
-    /// Reads the record of who led what, when and why.
-    async fn read_record(
-        &self,
-        _caller: Caller,
-        _request: ReadRecord,
-    ) -> Result<RecordPage, ApiError> {
-        Err(ApiError::invalid("this server keeps no record"))
-    }
-    /// Starts an operation.
-    async fn start_operation(
-        &self,
-        _caller: Caller,
-        _request: StartOperation,
-    ) -> Result<OperationStarted, ApiError> {
-        Err(ApiError::invalid("this server runs no operations"))
-    }
-    /// Lists operations and agents.
-    async fn list_operations(
-        &self,
-        _caller: Caller,
-        _request: ListOperations,
-    ) -> Result<OperationList, ApiError> {
-        Err(ApiError::invalid("this server runs no operations"))
-    }
-    /// Steers an operation.
-    async fn steer_operation(
-        &self,
-        _caller: Caller,
-        _request: SteerOperation,
-    ) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server runs no operations"))
-    }
-    /// Offers to carry out steps on a node.
-    async fn offer_steps(&self, _caller: Caller, _request: OfferSteps) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server runs no operations"))
-    }
-    /// Returns what an agent is to do.
-    async fn take_steps(
-        &self,
-        _caller: Caller,
-        _request: TakeSteps,
-    ) -> Result<StepOrders, ApiError> {
-        Err(ApiError::invalid("this server runs no operations"))
-    }
-    /// Reports what became of a step.
-    async fn report_step(&self, _caller: Caller, _request: ReportStep) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server runs no operations"))
-    }
-    /// Creates a set of shards.
-    async fn create_shards(
-        &self,
-        _caller: Caller,
-        _request: CreateShards,
-    ) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no shards"))
-    }
-    /// Lists sets, hosts and shards.
-    async fn list_shards(
-        &self,
-        _caller: Caller,
-        _request: ListShards,
-    ) -> Result<ShardList, ApiError> {
-        Err(ApiError::invalid("this server has no shards"))
-    }
-    /// Moves, splits, merges or deletes shards.
-    async fn steer_shards(&self, _caller: Caller, _request: SteerShards) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no shards"))
-    }
-    /// Offers a session's node as a host.
-    async fn host_shards(&self, _caller: Caller, _request: HostShards) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no shards"))
-    }
-    /// Returns what a session's node is to host.
-    async fn take_shards(
-        &self,
-        _caller: Caller,
-        _request: TakeShards,
-    ) -> Result<ShardNews, ApiError> {
-        Err(ApiError::invalid("this server has no shards"))
-    }
-    /// Ends a shard that was merged.
-    async fn finish_merge(&self, _caller: Caller, _request: FinishMerge) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no shards"))
-    }
-    /// Offers a session's node as a host that keeps the rules of replica sets.
-    async fn host_replicas(
-        &self,
-        _caller: Caller,
-        _request: HostReplicas,
-    ) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no replica sets"))
-    }
-    /// Reports about a node's copies.
-    async fn report_replicas(
-        &self,
-        _caller: Caller,
-        _request: ReportReplicas,
-    ) -> Result<RequestDone, ApiError> {
-        Err(ApiError::invalid("this server has no replica sets"))
-    }
-    /// Reads a page of a set's shards, or the health of all sets.
-    async fn page_shards(
-        &self,
-        _caller: Caller,
-        _request: PageShards,
-    ) -> Result<ShardPage, ApiError> {
-        Err(ApiError::invalid("this server has no replica sets"))
-    }
-    /// Lists the groups that stay without a leader for lack of data.
-    async fn list_blocked(
-        &self,
-        _caller: Caller,
-        _request: ListBlocked,
-    ) -> Result<BlockedList, ApiError> {
-        Err(ApiError::invalid("this server has no replica sets"))
-    }
-    /// Elects a leader in blocked groups, although it may lack acknowledged writes.
-    async fn accept_loss(&self, _caller: Caller, _request: AcceptLoss) -> Result<Moving, ApiError> {
-        Err(ApiError::invalid("this server has no replica sets"))
-    }
-    /// Adds a named node to a set with one shard, or removes it.
-    async fn resize_set(&self, _caller: Caller, _request: ResizeSet) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no replica sets"))
-    }
-    /// Frees the name of a node and of its agent.
-    async fn release_name(&self, _caller: Caller, _request: ReleaseName) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server has no replica sets"))
-    }
-    /// The mode and the rate limits.
-    async fn get_overload(
-        &self,
-        _caller: Caller,
-        _request: GetOverload,
-    ) -> Result<OverloadView, ApiError> {
-        Err(ApiError::invalid(
-            "this server has no modes and rate limits",
-        ))
-    }
-    /// Fixes the mode, or lets it follow the load.
-    async fn pin_mode(&self, _caller: Caller, _request: PinMode) -> Result<Done, ApiError> {
-        Err(ApiError::invalid(
-            "this server has no modes and rate limits",
-        ))
-    }
-    /// Sets or removes a user's rate limit.
-    async fn limit_rate(&self, _caller: Caller, _request: LimitRate) -> Result<Done, ApiError> {
-        Err(ApiError::invalid(
-            "this server has no modes and rate limits",
-        ))
-    }
-    /// The open divergences, and the latest closed ones.
-    async fn list_divergences(
-        &self,
-        _caller: Caller,
-        _request: ListDivergences,
-    ) -> Result<DivergenceList, ApiError> {
-        Err(ApiError::invalid("this server records no divergences"))
-    }
-    /// Records a tail, or what has become of it.
-    async fn report_tail(&self, _caller: Caller, _request: ReportTail) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server records no divergences"))
-    }
-    /// Gives a tail's node an order.
-    async fn steer_divergence(
-        &self,
-        _caller: Caller,
-        _request: SteerDivergence,
-    ) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server records no divergences"))
-    }
-    /// Starts an operation with pacing.
-    async fn start_paced_operation(
-        &self,
-        _caller: Caller,
-        _request: StartPacedOperation,
-    ) -> Result<OperationStarted, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// Operations with times and output, and all known agents.
-    async fn describe_operations(
-        &self,
-        _caller: Caller,
-        _request: ListOperations,
-    ) -> Result<OperationDetails, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// Ends an operation without undoing it. A second call also stops its running steps.
-    async fn cancel_operation(
-        &self,
-        _caller: Caller,
-        _request: CancelOperation,
-    ) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// Leaves a node out of an operation, and out of its budget.
-    async fn exclude_node(&self, _caller: Caller, _request: ExcludeNode) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// Forgets an agent that is gone, or that its node had a session.
-    async fn forget_agent(&self, _caller: Caller, _request: ForgetAgent) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// The agents of a managed database.
-    async fn list_set_agents(
-        &self,
-        _caller: Caller,
-        _request: ListSetAgents,
-    ) -> Result<SetAgents, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// Offers to run steps on a node, with the node's health. Call it again when either changes.
-    async fn offer_agent(&self, _caller: Caller, _request: OfferAgent) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// An agent's orders, with their history. Answers once they changed, or after some seconds.
-    async fn take_orders(
-        &self,
-        _caller: Caller,
-        _request: TakeSteps,
-    ) -> Result<AgentOrders, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// Reports how an order ended, with its output.
-    async fn end_step(&self, _caller: Caller, _request: EndStep) -> Result<Done, ApiError> {
-        Err(ApiError::invalid("this server is older than 0.3.0"))
-    }
-    /// Watches the routes of a set.
-    async fn watch_routes(
-        &self,
-        _caller: Caller,
-        _request: WatchRoutes,
-    ) -> Result<ApiStream<RouteUpdate>, ApiError> {
-        Err(ApiError::invalid("this server has no replica sets"))
-    }
-    /// Proves that an item is in the record, or that the record continues an earlier one.
-    async fn prove_record(
-        &self,
-        _caller: Caller,
-        _request: ProveRecord,
-    ) -> Result<RecordProof, ApiError> {
-        Err(ApiError::invalid("this server keeps no record"))
-    }
+/// The table needs one word for each type.
+pub(crate) type Warnings = Vec<Warning>;
+
+macro_rules! api_trait {
+    ($streams:tt $(
+        $(#[$doc:meta])* $rpc:ident $policy:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt $default:tt
+    )*) => {
+        /// The calls that a server implements. Requests have been validated: names, sizes and
+        /// limits are right.
+        #[tonic::async_trait]
+        #[expect(unused_variables, reason = "the defaults ignore their arguments")]
+        pub trait Api: Send + Sync + 'static {
+            /// The stream of one session. `up` ends when the node disconnects. An error in it is a
+            /// message that could not be decoded.
+            async fn node(
+                &self,
+                caller: Caller,
+                up: ApiStream<NodeUp>,
+            ) -> Result<ApiStream<NodeDown>, ApiError>;
+            /// [`node`](Self::node) with the messages about replica sets. This is what the service
+            /// calls.
+            async fn session(
+                &self,
+                caller: Caller,
+                up: ApiStream<NodeUp>,
+            ) -> Result<ApiStream<SessionDown>, ApiError> {
+                let down = self.node(caller, up).await?;
+                Ok(Box::pin(down.map(|message| message.map(SessionDown::Plain))))
+            }
+            /// Watches groups.
+            async fn watch_groups(
+                &self,
+                caller: Caller,
+                request: WatchGroups,
+            ) -> Result<ApiStream<WatchItem>, ApiError>;
+            /// Watches the routes of a set.
+            async fn watch_routes(
+                &self,
+                caller: Caller,
+                request: WatchRoutes,
+            ) -> Result<ApiStream<RouteUpdate>, ApiError> {
+                refuse(NO_REPLICAS)
+            }
+            $(
+                $(#[$doc])*
+                async fn $method(
+                    &self,
+                    caller: Caller,
+                    $(request: $request,)?
+                ) -> Result<$answer, ApiError> $default
+            )*
+        }
+    };
 }
+crate::native_calls!(api_trait);
+
+/// The answer of an implementation that predates a call.
+fn refuse<T>(reason: &str) -> Result<T, ApiError> {
+    Err(ApiError::invalid(reason))
+}
+
+const NO_ACCESS: &str = "this server has no access control";
+const NO_CONSOLE: &str = "this server has no console";
+const NO_DIVERGENCES: &str = "this server records no divergences";
+const NO_HISTORY: &str = "this server keeps no history";
+const NO_KEY_HISTORY: &str = "this server keeps no history of keys";
+const NO_MODES: &str = "this server has no modes and rate limits";
+const NO_OPERATIONS: &str = "this server runs no operations";
+const NO_PROOFS: &str = "this server signs no proofs";
+const NO_RECORD: &str = "this server keeps no record";
+const NO_REPLICAS: &str = "this server has no replica sets";
+const NO_SHARDS: &str = "this server has no shards";
+const TOO_OLD: &str = "this server is older than 0.3.0";

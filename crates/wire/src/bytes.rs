@@ -5,22 +5,8 @@
 use prost::Message;
 
 use crate::ProofKeys;
-use crate::api::{
-    AbortTransfer, AcceptLoss, AccessList, AdmitNode, AgentOrders, ApiError, BlockedList,
-    CancelOperation, ChangeAccess, ChangeList, Contract, CreateGroups, CreateShards, DecideChange,
-    Decided, DeleteGroup, DivergenceList, Done, EndStep, ExcludeNode, ExplainGroup, Explanation,
-    FinishMerge, ForgetAgent, Freshness, GetGroup, GetHistory, GetOverload, GroupDetail, GroupPage,
-    HistoryDocument, HostReplicas, HostShards, KeyHistory, LimitRate, ListAccess, ListBlocked,
-    ListChanges, ListDivergences, ListGroups, ListKeys, ListOperations, ListSetAgents, ListShards,
-    Moving, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails, OperationList,
-    OperationStarted, OverloadView, PageShards, PinMode, ProveRecord, ProveTenure, ReadRecord,
-    Rebalance, RecordPage, RecordProof, ReleaseName, ReportLag, ReportReplicas, ReportStep,
-    ReportTail, RequestDone, ResizeSet, RevokeSession, RouteUpdate, ServerStatus, SessionDown,
-    SetAgents, ShardList, ShardNews, ShardPage, SignedProof, StartOperation, StartPacedOperation,
-    SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards, TakeSteps, TransferGroup,
-    TransferLeader, UpdateGroup, WatchGroups, WatchItem, WatchRoutes,
-};
-use crate::proto;
+use crate::api::*;
+use crate::rpc::{reply, request};
 
 /// A message of the API with a protobuf encoding.
 pub trait WireMessage: Sized {
@@ -35,123 +21,68 @@ pub trait WireMessage: Sized {
 }
 
 macro_rules! as_protobuf {
-    ($($plain:ident: $generated:ident),+ $(,)?) => {
+    ($($plain:ty: $message:ty,)+) => {
         $(impl WireMessage for $plain {
             fn from_wire(bytes: &[u8]) -> Result<Self, ApiError> {
-                let message = proto::$generated::decode(bytes).map_err(|why| {
-                    ApiError::invalid(format!(concat!("no ", stringify!($generated), ": {}"), why))
+                let message = <$message>::decode(bytes).map_err(|why| {
+                    ApiError::invalid(format!("no {}: {why}", stringify!($plain)))
                 })?;
                 Self::try_from(message)
             }
 
             fn into_wire(self) -> Vec<u8> {
-                proto::$generated::from(self).encode_to_vec()
+                <$message>::from(self).encode_to_vec()
             }
         })+
     };
 }
 
+// The messages of the streams, and those that several rows share.
 as_protobuf! {
-    NodeUp: NodeUp,
-    NodeDown: NodeDown,
-    WatchGroups: WatchGroupsRequest,
-    WatchItem: WatchItem,
-    CreateGroups: CreateGroupsRequest,
-    UpdateGroup: UpdateGroupRequest,
-    DeleteGroup: DeleteGroupRequest,
-    GetGroup: GetGroupRequest,
-    GroupDetail: GetGroupReply,
-    ListGroups: ListGroupsRequest,
-    GroupPage: ListGroupsReply,
-    ExplainGroup: ExplainGroupRequest,
-    Explanation: ExplainGroupReply,
-    TransferGroup: TransferGroupRequest,
-    AbortTransfer: AbortTransferRequest,
-    Rebalance: RebalanceRequest,
-    Moving: RebalanceReply,
-    Freshness: ListNodesRequest,
-    NodeList: ListNodesReply,
-    AdmitNode: AdmitNodeRequest,
-    RevokeSession: RevokeSessionRequest,
-    Done: MutationReply,
-    TransferLeader: TransferLeaderRequest,
-    ServerStatus: StatusReply,
-    Contract: ContractReply,
-    ChangeAccess: ChangeAccessRequest,
-    ListAccess: ListAccessRequest,
-    AccessList: ListAccessReply,
-    ListChanges: ListChangesRequest,
-    ChangeList: ListChangesReply,
-    DecideChange: DecideChangeRequest,
-    Decided: DecideChangeReply,
-    ProveTenure: ProveTenureRequest,
-    SignedProof: ProveTenureReply,
-    ListKeys: ListKeysRequest,
-    ProofKeys: ListKeysReply,
-    KeyHistory: ListKeyHistoryReply,
-    ReadRecord: ReadRecordRequest,
-    RecordPage: ReadRecordReply,
-    ProveRecord: ProveRecordRequest,
-    RecordProof: ProveRecordReply,
-    StartOperation: StartOperationRequest,
-    OperationStarted: StartOperationReply,
-    ListOperations: ListOperationsRequest,
-    OperationList: ListOperationsReply,
-    SteerOperation: SteerOperationRequest,
-    OfferSteps: OfferStepsRequest,
-    TakeSteps: TakeStepsRequest,
-    StepOrders: TakeStepsReply,
-    ReportStep: ReportStepRequest,
-    CreateShards: CreateShardsRequest,
-    ListShards: ListShardsRequest,
-    ShardList: ListShardsReply,
-    SteerShards: SteerShardsRequest,
-    HostShards: HostShardsRequest,
-    TakeShards: TakeShardsRequest,
-    ShardNews: TakeShardsReply,
-    FinishMerge: FinishMergeRequest,
-    SessionDown: NodeDown,
-    HostReplicas: HostReplicasRequest,
-    ReportReplicas: ReportReplicasRequest,
-    RequestDone: ReportReplicasReply,
-    PageShards: PageShardsRequest,
-    ShardPage: PageShardsReply,
-    ListBlocked: ListBlockedRequest,
-    BlockedList: ListBlockedReply,
-    AcceptLoss: AcceptLossRequest,
-    ResizeSet: ResizeSetRequest,
-    ReleaseName: ReleaseNameRequest,
-    GetOverload: GetOverloadRequest,
-    OverloadView: GetOverloadReply,
-    PinMode: PinModeRequest,
-    LimitRate: LimitRateRequest,
-    ListDivergences: ListDivergencesRequest,
-    DivergenceList: ListDivergencesReply,
-    GetHistory: GetHistoryRequest,
-    HistoryDocument: GetHistoryReply,
-    ReportLag: ReportLagRequest,
-    ReportTail: ReportTailRequest,
-    SteerDivergence: SteerDivergenceRequest,
-    WatchRoutes: WatchRoutesRequest,
-    RouteUpdate: RouteUpdate,
-    StartPacedOperation: StartPacedOperationRequest,
-    CancelOperation: CancelOperationRequest,
-    ExcludeNode: ExcludeNodeRequest,
-    ForgetAgent: ForgetAgentRequest,
-    OfferAgent: OfferAgentRequest,
-    EndStep: EndStepRequest,
-    OperationDetails: DescribeOperationsReply,
-    AgentOrders: TakeOrdersReply,
-    ListSetAgents: ListSetAgentsRequest,
-    SetAgents: ListSetAgentsReply,
+    NodeUp: request::Node,
+    NodeDown: reply::Node,
+    SessionDown: reply::Node,
+    WatchGroups: request::WatchGroups,
+    WatchItem: reply::WatchGroups,
+    WatchRoutes: request::WatchRoutes,
+    RouteUpdate: reply::WatchRoutes,
+    Done: reply::CreateGroups,
+    Moving: reply::Rebalance,
+    OperationStarted: reply::StartOperation,
+    ListKeys: request::ListKeys,
+    ListOperations: request::ListOperations,
+    TakeSteps: request::TakeSteps,
 }
+
+/// Skips the shared messages, since a type can implement a trait only once.
+macro_rules! unless_shared {
+    (Done: $message:ty) => {};
+    (Moving: $message:ty) => {};
+    (OperationStarted: $message:ty) => {};
+    (ListKeys: $message:ty) => {};
+    (ListOperations: $message:ty) => {};
+    (TakeSteps: $message:ty) => {};
+    ($plain:ty: $message:ty) => {
+        as_protobuf!($plain: $message,);
+    };
+}
+
+macro_rules! messages {
+    ($streams:tt $(
+        $(#[$doc:meta])* $rpc:ident $policy:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt $default:tt
+    )*) => {
+        $($(unless_shared!($request: request::$rpc);)?)*
+        $(unless_shared!($answer: reply::$rpc);)*
+    };
+}
+crate::native_calls!(messages);
 
 #[cfg(test)]
 mod tests {
     use quorate_types::{ContractVersion, RequestId};
 
     use super::*;
-    use crate::api::{ApiErrorKind, Mutation};
 
     #[test]
     fn bytes_come_back_as_the_same_message() {

@@ -1,38 +1,28 @@
 //! The client's side: the API of one server over one channel, in plain types. The SDK adds retries.
 
 use std::net::IpAddr;
+use std::pin::Pin;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::dns::Name;
+use prost::Message;
 use tokio_stream::{Stream, StreamExt};
+use tonic::client::Grpc;
+use tonic::codegen::BoxFuture;
+use tonic::codegen::http::uri::PathAndQuery;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity, Uri};
-use tonic::{Request, Status};
+use tonic::{Request, Response, Status};
 use tower::{ServiceExt, service_fn};
 
-use crate::ProofKeys;
-use crate::api::{
-    AbortTransfer, AcceptLoss, AccessList, AdmitNode, AgentOrders, ApiError, ApiErrorKind,
-    ApiStream, BlockedList, CancelOperation, ChangeAccess, ChangeList, ChangeMembers, Contract,
-    CreateGroups, CreateShards, DecideChange, Decided, DeleteGroup, DivergenceList, Done, EndStep,
-    ExcludeNode, ExplainGroup, Explanation, FinishMerge, ForgetAgent, Freshness, GetGroup,
-    GetHistory, GetOverload, GroupDetail, GroupPage, HistoryDocument, HostReplicas, HostShards,
-    KeyHistory, LimitRate, ListAccess, ListBlocked, ListChanges, ListDivergences, ListGroups,
-    ListKeys, ListOperations, ListSetAgents, ListShards, MESSAGE_BYTES_MAX, Membership, Moving,
-    NODE_DOWN_BYTES_MAX, NodeDown, NodeList, NodeUp, OfferAgent, OfferSteps, OperationDetails,
-    OperationList, OperationStarted, OverloadView, PageShards, PinMode, ProveRecord, ProveTenure,
-    ReadRecord, Rebalance, RecordPage, RecordProof, ReleaseName, ReportLag, ReportReplicas,
-    ReportStep, ReportTail, RequestDone, ResizeSet, RevokeSession, RouteUpdate, ServerStatus,
-    SessionDown, SetAgents, ShardList, ShardNews, ShardPage, SignedProof, StartOperation,
-    StartPacedOperation, SteerDivergence, SteerOperation, SteerShards, StepOrders, TakeShards,
-    TakeSteps, TransferGroup, TransferLeader, UpdateGroup, Warning, WatchGroups, WatchItem,
-    WatchRoutes,
-};
+use crate::api::*;
 use crate::convert::{bad_answer, error_of};
-use crate::proto;
-use crate::proto::quorate_client::QuorateClient;
+use crate::erased::{self, AnyMessage, Erased};
 use crate::resolver::Lookup;
+use crate::rpc::{Native, reply, request};
+use crate::{ProofKeys, SmallBuffers};
 
 /// The longest deadline that gRPC's header can carry; tonic panics beyond it.
 pub const TIMEOUT_MAX: Duration = Duration::from_hours(99_999_999);
@@ -83,7 +73,6 @@ impl Default for ConnectOptions {
 /// The API of one server.
 #[derive(Clone, Debug)]
 pub struct ApiClient {
-    inner: QuorateClient<Channel>,
     channel: Channel,
     token: Option<Token>,
     retry_age: Option<Duration>,
@@ -109,25 +98,10 @@ fn unreachable(address: &str, why: &dyn std::error::Error) -> ApiError {
     ApiError::new(ApiErrorKind::Unreachable, message)
 }
 
-/// One unary call: encode, send, decode.
-macro_rules! unary {
-    ($(#[$doc:meta])* $method:ident($request:ty) -> $answer:ty) => {
-        $(#[$doc])*
-        ///
-        /// # Errors
-        /// [`ApiError`]: its kind says what to do, and whether the call may have been applied.
-        pub async fn $method(&self, request: $request, timeout: Duration) -> Result<$answer, ApiError> {
-            let request = self.request(within_limit(request.into())?, timeout);
-            let answer = self.inner.clone().$method(request).await.map_err(|status| error_of(&status))?;
-            <$answer>::try_from(answer.into_inner()).map_err(|why| bad_answer(&why))
-        }
-    };
-}
-
 /// gRPC would break off a larger request halfway, which leaves its outcome unknown.
-fn within_limit<M: prost::Message>(message: M) -> Result<M, ApiError> {
+fn within_limit(message: impl Message + 'static) -> Result<AnyMessage, ApiError> {
     match message.encoded_len() {
-        ..=MESSAGE_BYTES_MAX => Ok(message),
+        ..=MESSAGE_BYTES_MAX => Ok(Box::new(message)),
         bytes => Err(ApiError::invalid(format!(
             "the request has {bytes} bytes, and the limit is {MESSAGE_BYTES_MAX}: send it in parts"
         ))),
@@ -178,9 +152,9 @@ impl ApiClient {
                     // The former address of a restarted pod never answers.
                     () = moved => tcp.oneshot(uri).await,
                 };
-                stream.inspect(|it| {
-                    let reached = it.inner().peer_addr().ok();
-                    connected(began.elapsed(), reached.map(|it| it.ip()));
+                stream.inspect(|stream| {
+                    let reached = stream.inner().peer_addr().ok();
+                    connected(began.elapsed(), reached.map(|address| address.ip()));
                 })
             }
         });
@@ -201,14 +175,10 @@ impl ApiClient {
     }
 
     fn over(channel: Channel) -> Self {
-        let inner = QuorateClient::new(channel.clone());
         Self {
             channel,
             token: None,
             retry_age: None,
-            inner: inner
-                .max_decoding_message_size(NODE_DOWN_BYTES_MAX)
-                .max_encoding_message_size(MESSAGE_BYTES_MAX),
         }
     }
 
@@ -225,8 +195,8 @@ impl ApiClient {
         self
     }
 
-    /// The same client for a retry. `age` is the time since the first attempt was sent that may have
-    /// been applied.
+    /// The same client for a retry. `age` is the time since the first attempt was sent that may
+    /// have been applied.
     #[must_use]
     pub fn with_retry_age(mut self, age: Option<Duration>) -> Self {
         self.retry_age = age;
@@ -274,12 +244,12 @@ impl ApiClient {
             .http2_keep_alive_interval(Duration::from_secs(5))
             .keep_alive_timeout(Duration::from_secs(5));
         if let Some(tls) = &options.tls {
-            let mut config =
-                ClientTlsConfig::new().ca_certificate(Certificate::from_pem(unmarked(&tls.ca_pem)));
+            let mut config = ClientTlsConfig::new()
+                .ca_certificate(Certificate::from_pem(strip_bom(&tls.ca_pem)));
             if let Some(identity) = &tls.identity {
                 config = config.identity(Identity::from_pem(
-                    unmarked(&identity.cert_pem),
-                    unmarked(&identity.key_pem),
+                    strip_bom(&identity.cert_pem),
+                    strip_bom(&identity.key_pem),
                 ));
             }
             if let Some(name) = &tls.server_name {
@@ -303,7 +273,7 @@ impl ApiClient {
         up: impl Stream<Item = NodeUp> + Send + 'static,
     ) -> Result<ApiStream<NodeDown>, ApiError> {
         let down = self.session(up).await?;
-        let plain = down.filter_map(|it| it.map(SessionDown::into_plain).transpose());
+        let plain = down.filter_map(|message| message.map(SessionDown::into_plain).transpose());
         Ok(Box::pin(plain))
     }
 
@@ -315,10 +285,7 @@ impl ApiClient {
         &self,
         up: impl Stream<Item = NodeUp> + Send + 'static,
     ) -> Result<ApiStream<SessionDown>, ApiError> {
-        let mut inner = self.inner.clone();
-        let answer = inner.node(self.signed(up.map(proto::NodeUp::from))).await;
-        let down = answer.map_err(|status| error_of(&status))?.into_inner();
-        Ok(Box::pin(down.map(decode)))
+        self.open_session(Box::pin(up)).await
     }
 
     /// Watches the routes of a set.
@@ -329,10 +296,8 @@ impl ApiClient {
         &self,
         request: WatchRoutes,
     ) -> Result<ApiStream<RouteUpdate>, ApiError> {
-        let request = self.signed(proto::WatchRoutesRequest::from(request));
-        let answer = self.inner.clone().watch_routes(request).await;
-        let updates = answer.map_err(|status| error_of(&status))?.into_inner();
-        Ok(Box::pin(updates.map(decode)))
+        let message = request::WatchRoutes::from(request);
+        (self.watch::<_, reply::WatchRoutes, _>(Native::WatchRoutes, message)).await
     }
 
     /// Watches groups.
@@ -343,334 +308,109 @@ impl ApiClient {
         &self,
         request: WatchGroups,
     ) -> Result<ApiStream<WatchItem>, ApiError> {
-        let answer = self
-            .inner
-            .clone()
-            .watch_groups(self.signed(proto::WatchGroupsRequest::from(request)))
-            .await;
-        let items = answer.map_err(|status| error_of(&status))?.into_inner();
-        Ok(Box::pin(items.map(decode)))
-    }
-
-    unary! {
-        /// Creates groups: all of them, or none if one fails.
-        create_groups(CreateGroups) -> Done
-    }
-    unary! {
-        /// Replaces a group's spec.
-        update_group(UpdateGroup) -> Done
-    }
-    unary! {
-        /// Deletes a group.
-        delete_group(DeleteGroup) -> Done
-    }
-    unary! {
-        /// Reads one group.
-        get_group(GetGroup) -> GroupDetail
-    }
-    unary! {
-        /// Reads a page of groups.
-        list_groups(ListGroups) -> GroupPage
-    }
-    unary! {
-        /// Explains who leads a group, and why.
-        explain_group(ExplainGroup) -> Explanation
-    }
-    unary! {
-        /// Moves a group's leadership.
-        transfer_group(TransferGroup) -> Done
-    }
-    unary! {
-        /// Cancels a pending handover.
-        abort_transfer(AbortTransfer) -> Done
-    }
-    unary! {
-        /// Starts handovers from nodes that hold more than their share.
-        rebalance(Rebalance) -> Moving
-    }
-    unary! {
-        /// Reads all nodes.
-        list_nodes(Freshness) -> NodeList
-    }
-    unary! {
-        /// Opens, cordons or drains a node.
-        admit_node(AdmitNode) -> Done
-    }
-    unary! {
-        /// Ends a node's session.
-        revoke_session(RevokeSession) -> Done
-    }
-    unary! {
-        /// Changes users' roles, or turns access control on or off.
-        change_access(ChangeAccess) -> Done
-    }
-    unary! {
-        /// Reads all users' roles.
-        list_access(ListAccess) -> AccessList
-    }
-    unary! {
-        /// Reads the changes that wait for approvals.
-        list_changes(ListChanges) -> ChangeList
-    }
-    unary! {
-        /// Decides about a change that waits for approvals.
-        decide_change(DecideChange) -> Decided
-    }
-    unary! {
-        /// Asks for a proof that a group's leader leads it.
-        prove_tenure(ProveTenure) -> SignedProof
-    }
-    unary! {
-        /// Reads the keys that verify proofs.
-        list_keys(ListKeys) -> ProofKeys
-    }
-    unary! {
-        /// Lists all keys that the servers have had.
-        list_key_history(ListKeys) -> KeyHistory
-    }
-    unary! {
-        /// Reads the record of who led what, when and why.
-        read_record(ReadRecord) -> RecordPage
-    }
-    unary! {
-        /// Proves that an item is in the record, or that the record continues an earlier one.
-        prove_record(ProveRecord) -> RecordProof
-    }
-    unary! {
-        /// Starts an operation.
-        start_operation(StartOperation) -> OperationStarted
-    }
-    unary! {
-        /// Lists operations and agents.
-        list_operations(ListOperations) -> OperationList
-    }
-    unary! {
-        /// Steers an operation.
-        steer_operation(SteerOperation) -> Done
-    }
-    unary! {
-        /// Offers to carry out steps on a node.
-        offer_steps(OfferSteps) -> Done
-    }
-    unary! {
-        /// Returns what an agent is to do, once that has changed, or after about a second.
-        take_steps(TakeSteps) -> StepOrders
-    }
-    unary! {
-        /// Reports what became of a step.
-        report_step(ReportStep) -> Done
-    }
-    unary! {
-        /// Creates a set of shards.
-        create_shards(CreateShards) -> Done
-    }
-    unary! {
-        /// Lists sets, hosts and shards.
-        list_shards(ListShards) -> ShardList
-    }
-    unary! {
-        /// Moves, splits, merges or deletes shards.
-        steer_shards(SteerShards) -> Done
-    }
-    unary! {
-        /// Offers a session's node as a host.
-        host_shards(HostShards) -> Done
-    }
-    unary! {
-        /// Returns what a node is to host, once that has changed, or after about a second.
-        take_shards(TakeShards) -> ShardNews
-    }
-    unary! {
-        /// Ends a shard that was merged.
-        finish_merge(FinishMerge) -> Done
-    }
-    unary! {
-        /// Offers a session's node as a host that keeps the rules of replica sets.
-        host_replicas(HostReplicas) -> Done
-    }
-    unary! {
-        /// Reports about a node's copies.
-        report_replicas(ReportReplicas) -> RequestDone
-    }
-    unary! {
-        /// Reads a page of a set's shards, or the health of all sets.
-        page_shards(PageShards) -> ShardPage
-    }
-    unary! {
-        /// Lists the groups that stay without a leader for lack of data.
-        list_blocked(ListBlocked) -> BlockedList
-    }
-    unary! {
-        /// Elects a leader in blocked groups, although it may lack acknowledged writes.
-        accept_loss(AcceptLoss) -> Moving
-    }
-    unary! {
-        /// Adds a named node to a set with one shard, or removes it.
-        resize_set(ResizeSet) -> Done
-    }
-    unary! {
-        /// Frees the name of a node and of its agent.
-        release_name(ReleaseName) -> Done
-    }
-    unary! {
-        /// The mode and the rate limits.
-        get_overload(GetOverload) -> OverloadView
-    }
-    unary! {
-        /// Fixes the mode, or lets it follow the load.
-        pin_mode(PinMode) -> Done
-    }
-    unary! {
-        /// Sets or removes a user's rate limit.
-        limit_rate(LimitRate) -> Done
-    }
-    unary! {
-        /// The open divergences, and the latest closed ones.
-        list_divergences(ListDivergences) -> DivergenceList
-    }
-    unary! {
-        /// What this server has seen of failovers, pauses and growth.
-        get_history(GetHistory) -> HistoryDocument
-    }
-    unary! {
-        /// Shows a database's replicas in this server's console.
-        report_lag(ReportLag) -> Done
-    }
-    unary! {
-        /// Records a tail, or what has become of it.
-        report_tail(ReportTail) -> Done
-    }
-    unary! {
-        /// Gives a tail's node an order.
-        steer_divergence(SteerDivergence) -> Done
-    }
-    unary! {
-        /// Starts an operation with pacing.
-        start_paced_operation(StartPacedOperation) -> OperationStarted
-    }
-    unary! {
-        /// Operations with times and output, and all known agents.
-        describe_operations(ListOperations) -> OperationDetails
-    }
-    unary! {
-        /// Ends an operation without undoing it. A second call also stops its running steps.
-        cancel_operation(CancelOperation) -> Done
-    }
-    unary! {
-        /// Leaves a node out of an operation, and out of its budget.
-        exclude_node(ExcludeNode) -> Done
-    }
-    unary! {
-        /// Forgets an agent that is gone, or that its node had a session.
-        forget_agent(ForgetAgent) -> Done
-    }
-    unary! {
-        /// The agents of a managed database.
-        list_set_agents(ListSetAgents) -> SetAgents
-    }
-    unary! {
-        /// Offers to run steps on a node, with the node's health. Call it again when either
-        /// changes.
-        offer_agent(OfferAgent) -> Done
-    }
-    unary! {
-        /// An agent's orders, with their history. Answers once they changed, or after some seconds.
-        take_orders(TakeSteps) -> AgentOrders
-    }
-    unary! {
-        /// Reports how an order ended, with its output.
-        end_step(EndStep) -> Done
-    }
-
-    /// Reads this server's status.
-    ///
-    /// # Errors
-    /// [`ApiError`]: the server cannot tell.
-    pub async fn status(&self, timeout: Duration) -> Result<ServerStatus, ApiError> {
-        let request = self.request(proto::StatusRequest {}, timeout);
-        let answer = self
-            .inner
-            .clone()
-            .status(request)
-            .await
-            .map_err(|status| error_of(&status))?;
-        ServerStatus::try_from(answer.into_inner()).map_err(|why| bad_answer(&why))
-    }
-
-    /// Reads this server's problems that need an operator.
-    ///
-    /// # Errors
-    /// [`ApiError`]: the server cannot tell. `Invalid`: it is older than 0.3.0.
-    pub async fn list_warnings(&self, timeout: Duration) -> Result<Vec<Warning>, ApiError> {
-        let request = self.request(proto::ListWarningsRequest {}, timeout);
-        let answer = self.inner.clone().list_warnings(request).await;
-        let warnings = answer
-            .map_err(|status| error_of(&status))?
-            .into_inner()
-            .warnings;
-        Ok(warnings.into_iter().map(Into::into).collect())
-    }
-
-    /// Makes another server the leader of the backbone.
-    ///
-    /// # Errors
-    /// [`ApiError`]: its kind says what to do.
-    pub async fn transfer_leader(
-        &self,
-        request: TransferLeader,
-        timeout: Duration,
-    ) -> Result<(), ApiError> {
-        let request = self.request(proto::TransferLeaderRequest::from(request), timeout);
-        self.inner
-            .clone()
-            .transfer_leader(request)
-            .await
-            .map_err(|status| error_of(&status))?;
-        Ok(())
-    }
-
-    /// Changes the membership.
-    ///
-    /// # Errors
-    /// [`ApiError`]: its kind says what to do.
-    pub async fn change_members(
-        &self,
-        request: ChangeMembers,
-        timeout: Duration,
-    ) -> Result<Membership, ApiError> {
-        let request = self.request(proto::ChangeMembersRequest::from(request), timeout);
-        let answer = self
-            .inner
-            .clone()
-            .change_members(request)
-            .await
-            .map_err(|status| error_of(&status))?;
-        Membership::try_from(answer.into_inner()).map_err(|why| bad_answer(&why))
-    }
-
-    /// Reads the transitions of the lifecycle.
-    ///
-    /// # Errors
-    /// [`ApiError`]: try another server.
-    pub async fn contract(&self, timeout: Duration) -> Result<Contract, ApiError> {
-        let request = self.request(proto::ContractRequest {}, timeout);
-        let answer = self
-            .inner
-            .clone()
-            .contract(request)
-            .await
-            .map_err(|status| error_of(&status))?;
-        Contract::try_from(answer.into_inner()).map_err(|why| bad_answer(&why))
+        let message = request::WatchGroups::from(request);
+        (self.watch::<_, reply::WatchGroups, _>(Native::WatchGroups, message)).await
     }
 }
 
-fn decode<P, T: TryFrom<P, Error = ApiError>>(item: Result<P, Status>) -> Result<T, ApiError> {
-    match item {
-        Ok(item) => T::try_from(item).map_err(|why| bad_answer(&why)),
-        Err(status) => Err(error_of(&status)),
+// These return boxed futures, so that tonic's client is compiled here and not in every caller.
+impl ApiClient {
+    fn open_session(
+        &self,
+        up: Pin<Box<dyn Stream<Item = NodeUp> + Send>>,
+    ) -> BoxFuture<ApiStream<SessionDown>, ApiError> {
+        let (channel, request) = (self.channel(), self.signed(up.map(request::Node::from)));
+        Box::pin(async move {
+            let (mut grpc, path) = ready(channel, Native::Node).await?;
+            let codec = SmallBuffers::<request::Node, reply::Node>::default();
+            let down = body(grpc.streaming(request, path, codec).await)?;
+            Ok(Box::pin(down.map(validate)) as ApiStream<_>)
+        })
+    }
+
+    fn watch<Q, M, T>(&self, rpc: Native, message: Q) -> BoxFuture<ApiStream<T>, ApiError>
+    where
+        Q: Message + Default + 'static,
+        M: Message + Default + 'static,
+        T: TryFrom<M, Error = ApiError> + 'static,
+    {
+        let (channel, request) = (self.channel(), self.signed(message));
+        Box::pin(async move {
+            let (mut grpc, path) = ready(channel, rpc).await?;
+            let codec = SmallBuffers::<Q, M>::default();
+            let items = body(grpc.server_streaming(request, path, codec).await)?;
+            Ok(Box::pin(items.map(validate)) as ApiStream<_>)
+        })
+    }
+
+    fn unary(
+        &self,
+        rpc: Native,
+        message: AnyMessage,
+        timeout: Duration,
+    ) -> BoxFuture<Bytes, ApiError> {
+        let (channel, request) = (self.channel(), self.request(message, timeout));
+        Box::pin(async move {
+            let (mut grpc, path) = ready(channel, rpc).await?;
+            body(grpc.unary(request, path, Erased).await)
+        })
     }
 }
+
+/// The message for a request, or the empty message of an RPC without one.
+macro_rules! message {
+    ($message:ty, $request:ident: $plain:ty) => {
+        <$message>::from($request)
+    };
+    ($message:ty) => {
+        <$message>::default()
+    };
+}
+
+macro_rules! unary_methods {
+    ($streams:tt $(
+        $(#[$doc:meta])* $rpc:ident $policy:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt $default:tt
+    )*) => {
+        impl ApiClient {$(
+            $(#[$doc])*
+            ///
+            /// # Errors
+            /// [`ApiError`]: its kind says what to do, and whether the call may have been applied.
+            pub async fn $method(
+                &self,
+                $(request: $request,)?
+                timeout: Duration,
+            ) -> Result<$answer, ApiError> {
+                let message = within_limit(message!(request::$rpc $(, request: $request)?))?;
+                let answer = self.unary(Native::$rpc, message, timeout).await?;
+                validate(erased::decode::<reply::$rpc>(answer))
+            }
+        )*}
+    };
+}
+crate::native_calls!(unary_methods);
+
+/// Waits until the channel takes a call.
+async fn ready(channel: Channel, rpc: Native) -> Result<(Grpc<Channel>, PathAndQuery), ApiError> {
+    let mut grpc = Grpc::new(channel)
+        .max_decoding_message_size(NODE_DOWN_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX);
+    let not_ready = |why| error_of(&Status::unknown(format!("Service was not ready: {why}")));
+    grpc.ready().await.map_err(not_ready)?;
+    Ok((grpc, PathAndQuery::from_static(rpc.path())))
+}
+
+fn body<T>(response: Result<Response<T>, Status>) -> Result<T, ApiError> {
+    (response.map(Response::into_inner)).map_err(|status| error_of(&status))
+}
+
+fn validate<M, T: TryFrom<M, Error = ApiError>>(answer: Result<M, Status>) -> Result<T, ApiError> {
+    let message = answer.map_err(|status| error_of(&status))?;
+    T::try_from(message).map_err(|why| bad_answer(&why))
+}
+
 /// Removes the byte order mark that some editors add.
-fn unmarked(text: &[u8]) -> &[u8] {
+fn strip_bom(text: &[u8]) -> &[u8] {
     text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)
 }

@@ -2,16 +2,20 @@
 //!
 //! Only this crate sees the generated code of `quorate.v1`: servers implement [`api::Api`] and
 //! serve [`routes`]; clients use [`ApiClient`]. etcd's messages are used as they are ([`etcd`]).
+//! [`native_calls!`] is the table from which the trait, the service and the client are made.
 
 pub mod api;
 mod bytes;
+mod calls;
 mod client;
 mod connection;
 mod convert;
+mod erased;
 pub mod etcd;
 mod proof;
 mod request_size;
 mod resolver;
+pub mod rpc;
 mod service;
 mod small_buffers;
 
@@ -26,12 +30,6 @@ pub use service::{grpc_timeout, refusal, routes};
 pub use small_buffers::{BoundedDecoder, SmallBuffers};
 
 mod proto {
-    #![expect(
-        unreachable_pub,
-        unused_qualifications,
-        clippy::all,
-        clippy::allow_attributes,
-        reason = "generated from proto/"
-    )]
+    #![expect(unreachable_pub, clippy::all, reason = "generated from proto/")]
     include!("generated/quorate.v1.rs");
 }

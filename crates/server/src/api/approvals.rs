@@ -257,6 +257,8 @@ impl ApiState {
         caller: &Caller,
         request: api::ChangeMembers,
     ) -> Result<api::Membership, ApiError> {
+        self.await_leader(caller).await?;
+        self.allow_now(caller, Action::ChangeMembers).await?;
         let change = self.change_of(request.change)?;
         if !request.dry_run && self.asks_for_members() {
             // What would be refused in the end is refused at once.

@@ -1,43 +1,23 @@
-//! The calls of `quorate.v1`. Those that need more than a few lines are in the file of their topic.
+//! Handlers of `quorate.v1`. Those that need more than a few lines are in the file of their topic.
 
 use quorate_coord::{DivergenceCommand, OverloadCommand};
 
 use super::*;
 
-#[tonic::async_trait]
-impl Api for ServerApi {
-    async fn node(
+impl ApiState {
+    pub(super) async fn create_groups(
         &self,
-        caller: Caller,
-        up: ApiStream<api::NodeUp>,
-    ) -> Result<ApiStream<api::NodeDown>, ApiError> {
-        let down = self.session(caller, up).await?;
-        let plain = down.filter_map(|it| it.map(api::SessionDown::into_plain).transpose());
-        Ok(Box::pin(plain))
-    }
-
-    async fn session(
-        &self,
-        caller: Caller,
-        up: ApiStream<api::NodeUp>,
-    ) -> Result<ApiStream<api::SessionDown>, ApiError> {
-        Ok(node_stream::start(Arc::clone(&self.state), caller, up))
-    }
-
-    async fn create_groups(
-        &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::CreateGroups,
     ) -> Result<Done, ApiError> {
         let groups = request.groups;
-        self.state
-            .done(&caller, request.mutation, Command::CreateGroups { groups })
+        self.done(caller, request.mutation, Command::CreateGroups { groups })
             .await
     }
 
-    async fn update_group(
+    pub(super) async fn update_group(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::UpdateGroup,
     ) -> Result<Done, ApiError> {
         let api::UpdateGroup {
@@ -46,22 +26,21 @@ impl Api for ServerApi {
             spec,
             expected,
         } = request;
-        self.state
-            .done(
-                &caller,
-                mutation,
-                Command::UpdateGroup {
-                    group,
-                    spec,
-                    expected,
-                },
-            )
-            .await
+        self.done(
+            caller,
+            mutation,
+            Command::UpdateGroup {
+                group,
+                spec,
+                expected,
+            },
+        )
+        .await
     }
 
-    async fn delete_group(
+    pub(super) async fn delete_group(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::DeleteGroup,
     ) -> Result<Done, ApiError> {
         let api::DeleteGroup {
@@ -69,26 +48,24 @@ impl Api for ServerApi {
             group,
             expected,
         } = request;
-        self.state
-            .done(&caller, mutation, Command::DeleteGroup { group, expected })
+        self.done(caller, mutation, Command::DeleteGroup { group, expected })
             .await
     }
 
-    async fn get_group(
+    pub(super) async fn get_group(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::GetGroup,
     ) -> Result<api::GroupDetail, ApiError> {
         let name = Some(request.group.as_str());
         let version = self
-            .state
-            .read(&caller, request.freshness, Action::View, name)
+            .read(caller, request.freshness, Action::View, name)
             .await?;
         let group = version
             .state
             .group(&request.group)
             .ok_or_else(|| no_group(&request.group))?;
-        (self.state).check_answer(group.contenders.values())?;
+        self.check_answer(group.contenders.values())?;
         Ok(api::GroupDetail {
             revision: version.state.revision(),
             group: convert::group_view(&version.state, group),
@@ -96,17 +73,16 @@ impl Api for ServerApi {
         })
     }
 
-    async fn list_groups(
+    pub(super) async fn list_groups(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::ListGroups,
     ) -> Result<api::GroupPage, ApiError> {
         let prefix = Some(request.prefix.as_str());
         let version = self
-            .state
-            .read(&caller, request.freshness, Action::View, prefix)
+            .read(caller, request.freshness, Action::View, prefix)
             .await?;
-        let _seat = self.state.admit_list(&caller).await?;
+        let _seat = self.admit_list(caller).await?;
         let limit =
             usize::try_from(request.limit.clamp(1, api::PAGE_MAX)).expect("a page is short");
         let mut groups = Vec::new();
@@ -130,31 +106,22 @@ impl Api for ServerApi {
         })
     }
 
-    async fn watch_groups(
+    pub(super) async fn explain_group(
         &self,
-        caller: Caller,
-        request: api::WatchGroups,
-    ) -> Result<ApiStream<api::WatchItem>, ApiError> {
-        watch::start(Arc::clone(&self.state), caller, request).await
-    }
-
-    async fn explain_group(
-        &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::ExplainGroup,
     ) -> Result<api::Explanation, ApiError> {
         let name = Some(request.group.as_str());
         let version = self
-            .state
-            .read(&caller, request.freshness, Action::View, name)
+            .read(caller, request.freshness, Action::View, name)
             .await?;
-        explain::explain(&version, &self.state.history, &request.group)
+        explain::explain(&version, &self.history, &request.group)
             .ok_or_else(|| no_group(&request.group))
     }
 
-    async fn transfer_group(
+    pub(super) async fn transfer_group(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::TransferGroup,
     ) -> Result<Done, ApiError> {
         let api::TransferGroup {
@@ -163,31 +130,32 @@ impl Api for ServerApi {
             to,
             mode,
         } = request;
-        self.state
-            .done(&caller, mutation, Command::Transfer { group, to, mode })
+        self.done(caller, mutation, Command::Transfer { group, to, mode })
             .await
     }
 
-    async fn abort_transfer(
+    pub(super) async fn abort_transfer(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::AbortTransfer,
     ) -> Result<Done, ApiError> {
         let api::AbortTransfer { mutation, group } = request;
-        self.state
-            .done(&caller, mutation, Command::AbortTransfer { group })
+        self.done(caller, mutation, Command::AbortTransfer { group })
             .await
     }
 
-    async fn rebalance(&self, caller: Caller, request: api::Rebalance) -> Result<Moving, ApiError> {
+    pub(super) async fn rebalance(
+        &self,
+        caller: &Caller,
+        request: api::Rebalance,
+    ) -> Result<Moving, ApiError> {
         let api::Rebalance {
             mutation,
             prefix,
             moves_max,
         } = request;
         match self
-            .state
-            .change(&caller, mutation, Command::Rebalance { prefix, moves_max })
+            .change(caller, mutation, Command::Rebalance { prefix, moves_max })
             .await?
         {
             Reply::Moving { revision, moves } => Ok(Moving { revision, moves }),
@@ -196,17 +164,14 @@ impl Api for ServerApi {
         }
     }
 
-    async fn list_nodes(
+    pub(super) async fn list_nodes(
         &self,
-        caller: Caller,
+        caller: &Caller,
         freshness: Freshness,
     ) -> Result<api::NodeList, ApiError> {
-        let version = self
-            .state
-            .read(&caller, freshness, Action::View, None)
-            .await?;
-        let _seat = self.state.admit_list(&caller).await?;
-        (self.state).check_answer(version.state.nodes().map(|it| &it.spec))?;
+        let version = self.read(caller, freshness, Action::View, None).await?;
+        let _seat = self.admit_list(caller).await?;
+        self.check_answer(version.state.nodes().map(|node| &node.spec))?;
         let nodes = version
             .state
             .nodes()
@@ -218,71 +183,62 @@ impl Api for ServerApi {
         })
     }
 
-    async fn admit_node(&self, caller: Caller, request: api::AdmitNode) -> Result<Done, ApiError> {
+    pub(super) async fn admit_node(
+        &self,
+        caller: &Caller,
+        request: api::AdmitNode,
+    ) -> Result<Done, ApiError> {
         let api::AdmitNode {
             mutation,
             node,
             admission,
         } = request;
-        self.state
-            .done(&caller, mutation, Command::AdmitNode { node, admission })
+        self.done(caller, mutation, Command::AdmitNode { node, admission })
             .await
     }
 
-    async fn revoke_session(
+    pub(super) async fn revoke_session(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::RevokeSession,
     ) -> Result<Done, ApiError> {
         let api::RevokeSession { mutation, session } = request;
-        self.state
-            .done(&caller, mutation, Command::RevokeSession { session })
+        self.done(caller, mutation, Command::RevokeSession { session })
             .await
     }
 
-    async fn status(&self, caller: Caller) -> Result<api::ServerStatus, ApiError> {
-        self.state.status(&caller.principal).await
-    }
-
-    async fn list_warnings(&self, _caller: Caller) -> Result<Vec<api::Warning>, ApiError> {
-        let status = self.state.replica_status().await?;
-        Ok(warnings::of(
-            &self.state,
-            &status,
-            &self.state.publisher.version(),
-        ))
-    }
-
-    async fn get_history(
+    pub(super) async fn list_warnings(
         &self,
-        caller: Caller,
+        _caller: &Caller,
+    ) -> Result<Vec<api::Warning>, ApiError> {
+        let status = self.replica_status().await?;
+        Ok(warnings::of(self, &status, &self.publisher.version()))
+    }
+
+    pub(super) async fn get_history(
+        &self,
+        caller: &Caller,
         request: api::GetHistory,
     ) -> Result<api::HistoryDocument, ApiError> {
-        self.state.contact.caught_up().await?;
-        let _seat = self.state.admit_list(&caller).await?;
+        self.contact.caught_up().await?;
+        let _seat = self.admit_list(caller).await?;
         // It may visit a million groups, so other tasks of this thread move to another one.
         let report = tokio::task::block_in_place(|| {
-            (self.state).history_report(&caller.principal, request.since_ms)
+            self.history_report(&caller.principal, request.since_ms)
         })?;
         Ok(api::HistoryDocument::new(
             serde_json::to_string(&report).expect("it has a JSON form"),
         ))
     }
 
-    async fn report_lag(&self, caller: Caller, request: api::ReportLag) -> Result<Done, ApiError> {
-        self.state.report_lag(&caller, request)
-    }
-
-    async fn transfer_leader(
+    pub(super) async fn transfer_leader(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::TransferLeader,
     ) -> Result<(), ApiError> {
-        self.state.await_leader(&caller).await?;
-        self.state
-            .allow_now(&caller, Action::TransferLeader)
-            .await?;
-        let known = Arc::clone(&self.state.membership.borrow());
+        self.await_leader(caller).await?;
+        self.allow_now(caller, Action::TransferLeader).await?;
+        let known = Arc::clone(&self.membership.borrow());
         let members: BTreeSet<_> = known.members().keys().copied().collect();
         if let Some(to) = request.to
             && !members.contains(&to)
@@ -292,11 +248,9 @@ impl Api for ServerApi {
                 format!("server {to} is not a member; the members are {members:?}"),
             ));
         }
-        self.state
-            .record_transfer(caller.principal, request.to)
+        self.record_transfer(caller.principal.clone(), request.to)
             .await;
         match self
-            .state
             .calls
             .call(Request::TransferLeader { to: request.to })
             .await
@@ -310,23 +264,13 @@ impl Api for ServerApi {
         }
     }
 
-    async fn change_members(
-        &self,
-        caller: Caller,
-        request: api::ChangeMembers,
-    ) -> Result<api::Membership, ApiError> {
-        self.state.await_leader(&caller).await?;
-        self.state.allow_now(&caller, Action::ChangeMembers).await?;
-        self.state.change_members(&caller, request).await
+    pub(super) async fn contract(&self, _caller: &Caller) -> Result<api::Contract, ApiError> {
+        Ok(explain::contract(&self.publisher.version().state))
     }
 
-    async fn contract(&self, _caller: Caller) -> Result<api::Contract, ApiError> {
-        Ok(explain::contract(&self.state.publisher.version().state))
-    }
-
-    async fn change_access(
+    pub(super) async fn change_access(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::ChangeAccess,
     ) -> Result<Done, ApiError> {
         let change = match request.change {
@@ -351,23 +295,21 @@ impl Api for ServerApi {
             api::AccessChange::KeepRecord { kept_ms } => AccessChange::KeepRecord { kept_ms },
             api::AccessChange::Require { action, rule } => AccessChange::Require { action, rule },
         };
-        self.state
-            .done(&caller, request.mutation, Command::Access { change })
+        self.done(caller, request.mutation, Command::Access { change })
             .await
     }
 
-    async fn list_access(
+    pub(super) async fn list_access(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::ListAccess,
     ) -> Result<api::AccessList, ApiError> {
         let version = self
-            .state
-            .read(&caller, request.0, Action::ChangeAccess, None)
+            .read(caller, request.0, Action::ChangeAccess, None)
             .await?;
-        let _seat = self.state.admit_list(&caller).await?;
+        let _seat = self.admit_list(caller).await?;
         let state = &version.state;
-        self.state.check_answer(state.grants())?;
+        self.check_answer(state.grants())?;
         let roles = state.grants().filter_map(|(user, grant)| {
             // Other names belong to users of the key space alone.
             let user = Principal::new(user).ok()?;
@@ -384,251 +326,11 @@ impl Api for ServerApi {
         })
     }
 
-    async fn list_changes(
+    pub(super) async fn resize_set(
         &self,
-        caller: Caller,
-        request: api::ListChanges,
-    ) -> Result<api::ChangeList, ApiError> {
-        self.state.list_changes(&caller, request).await
-    }
-
-    async fn decide_change(
-        &self,
-        caller: Caller,
-        request: api::DecideChange,
-    ) -> Result<api::Decided, ApiError> {
-        self.state.decide_change(&caller, request).await
-    }
-
-    async fn prove_tenure(
-        &self,
-        caller: Caller,
-        request: api::ProveTenure,
-    ) -> Result<api::SignedProof, ApiError> {
-        self.state.prove_tenure(&caller, &request).await
-    }
-
-    async fn list_keys(
-        &self,
-        caller: Caller,
-        request: api::ListKeys,
-    ) -> Result<ProofKeys, ApiError> {
-        self.state.list_keys(&caller, request).await
-    }
-
-    async fn read_record(
-        &self,
-        caller: Caller,
-        request: api::ReadRecord,
-    ) -> Result<api::RecordPage, ApiError> {
-        self.state.read_record(&caller, request).await
-    }
-
-    async fn prove_record(
-        &self,
-        caller: Caller,
-        request: api::ProveRecord,
-    ) -> Result<api::RecordProof, ApiError> {
-        self.state.prove_record(&caller, request).await
-    }
-
-    async fn start_operation(
-        &self,
-        caller: Caller,
-        request: api::StartOperation,
-    ) -> Result<api::OperationStarted, ApiError> {
-        self.state.start_operation(&caller, request).await
-    }
-
-    async fn list_operations(
-        &self,
-        caller: Caller,
-        request: api::ListOperations,
-    ) -> Result<api::OperationList, ApiError> {
-        self.state.list_operations(&caller, request).await
-    }
-
-    async fn start_paced_operation(
-        &self,
-        caller: Caller,
-        request: api::StartPacedOperation,
-    ) -> Result<api::OperationStarted, ApiError> {
-        self.state.start_paced_operation(&caller, request).await
-    }
-
-    async fn describe_operations(
-        &self,
-        caller: Caller,
-        request: api::ListOperations,
-    ) -> Result<api::OperationDetails, ApiError> {
-        self.state.describe_operations(&caller, request).await
-    }
-
-    async fn cancel_operation(
-        &self,
-        caller: Caller,
-        request: api::CancelOperation,
+        caller: &Caller,
+        request: api::ResizeSet,
     ) -> Result<Done, ApiError> {
-        self.state.cancel_operation(&caller, request).await
-    }
-
-    async fn exclude_node(
-        &self,
-        caller: Caller,
-        request: api::ExcludeNode,
-    ) -> Result<Done, ApiError> {
-        self.state.exclude_node(&caller, request).await
-    }
-
-    async fn forget_agent(
-        &self,
-        caller: Caller,
-        request: api::ForgetAgent,
-    ) -> Result<Done, ApiError> {
-        self.state.forget_agent(&caller, request).await
-    }
-
-    async fn list_set_agents(
-        &self,
-        caller: Caller,
-        request: api::ListSetAgents,
-    ) -> Result<api::SetAgents, ApiError> {
-        self.state.list_set_agents(&caller, request).await
-    }
-
-    async fn offer_agent(
-        &self,
-        caller: Caller,
-        request: api::OfferAgent,
-    ) -> Result<Done, ApiError> {
-        self.state.offer_agent(&caller, request).await
-    }
-
-    async fn take_orders(
-        &self,
-        caller: Caller,
-        request: api::TakeSteps,
-    ) -> Result<api::AgentOrders, ApiError> {
-        self.state.take_orders(&caller, request).await
-    }
-
-    async fn end_step(&self, caller: Caller, request: api::EndStep) -> Result<Done, ApiError> {
-        self.state.end_step(&caller, request).await
-    }
-
-    async fn steer_operation(
-        &self,
-        caller: Caller,
-        request: api::SteerOperation,
-    ) -> Result<Done, ApiError> {
-        self.state.steer_operation(&caller, request).await
-    }
-
-    async fn offer_steps(
-        &self,
-        caller: Caller,
-        request: api::OfferSteps,
-    ) -> Result<Done, ApiError> {
-        self.state.offer_steps(&caller, request).await
-    }
-
-    async fn take_steps(
-        &self,
-        caller: Caller,
-        request: api::TakeSteps,
-    ) -> Result<api::StepOrders, ApiError> {
-        self.state.take_steps(&caller, request).await
-    }
-
-    async fn report_step(
-        &self,
-        caller: Caller,
-        request: api::ReportStep,
-    ) -> Result<Done, ApiError> {
-        self.state.report_step(&caller, request).await
-    }
-
-    async fn create_shards(
-        &self,
-        caller: Caller,
-        request: api::CreateShards,
-    ) -> Result<Done, ApiError> {
-        self.state.create_shards(&caller, request).await
-    }
-
-    async fn list_shards(
-        &self,
-        caller: Caller,
-        request: api::ListShards,
-    ) -> Result<api::ShardList, ApiError> {
-        self.state.list_shards(&caller, request).await
-    }
-
-    async fn steer_shards(
-        &self,
-        caller: Caller,
-        request: api::SteerShards,
-    ) -> Result<Done, ApiError> {
-        self.state.steer_shards(&caller, request).await
-    }
-
-    async fn host_shards(
-        &self,
-        caller: Caller,
-        request: api::HostShards,
-    ) -> Result<Done, ApiError> {
-        self.state.host_shards(&caller, request).await
-    }
-
-    async fn take_shards(
-        &self,
-        caller: Caller,
-        request: api::TakeShards,
-    ) -> Result<api::ShardNews, ApiError> {
-        self.state.take_shards(&caller, request).await
-    }
-
-    async fn finish_merge(
-        &self,
-        caller: Caller,
-        request: api::FinishMerge,
-    ) -> Result<Done, ApiError> {
-        self.state.finish_merge(&caller, request).await
-    }
-
-    async fn host_replicas(
-        &self,
-        caller: Caller,
-        request: api::HostReplicas,
-    ) -> Result<Done, ApiError> {
-        self.state.host_replicas(&caller, request).await
-    }
-
-    async fn report_replicas(
-        &self,
-        caller: Caller,
-        request: api::ReportReplicas,
-    ) -> Result<api::RequestDone, ApiError> {
-        self.state.report_replicas(&caller, request).await
-    }
-
-    async fn page_shards(
-        &self,
-        caller: Caller,
-        request: api::PageShards,
-    ) -> Result<api::ShardPage, ApiError> {
-        self.state.page_shards(&caller, request).await
-    }
-
-    async fn list_blocked(
-        &self,
-        caller: Caller,
-        request: api::ListBlocked,
-    ) -> Result<api::BlockedList, ApiError> {
-        self.state.list_blocked(&caller, request).await
-    }
-
-    async fn resize_set(&self, caller: Caller, request: api::ResizeSet) -> Result<Done, ApiError> {
         let resize = quorate_coord::Resize {
             set: request.set,
             node: request.node,
@@ -636,84 +338,44 @@ impl Api for ServerApi {
             replicas: request.replicas,
         };
         let command = Command::Shards(quorate_coord::ShardCommand::Resize(resize));
-        self.state.done(&caller, request.mutation, command).await
+        self.done(caller, request.mutation, command).await
     }
 
-    async fn accept_loss(
+    pub(super) async fn pin_mode(
         &self,
-        caller: Caller,
-        request: api::AcceptLoss,
-    ) -> Result<Moving, ApiError> {
-        self.state.accept_loss(&caller, request).await
-    }
-
-    async fn release_name(
-        &self,
-        caller: Caller,
-        request: api::ReleaseName,
+        caller: &Caller,
+        request: api::PinMode,
     ) -> Result<Done, ApiError> {
-        self.state.release_name(&caller, request).await
-    }
-
-    async fn get_overload(
-        &self,
-        caller: Caller,
-        request: api::GetOverload,
-    ) -> Result<api::OverloadView, ApiError> {
-        self.state.get_overload(&caller, request).await
-    }
-
-    async fn pin_mode(&self, caller: Caller, request: api::PinMode) -> Result<Done, ApiError> {
         let command = Command::Overload(OverloadCommand::Pin(request.mode));
-        self.state.done(&caller, request.mutation, command).await
+        self.done(caller, request.mutation, command).await
     }
 
-    async fn limit_rate(&self, caller: Caller, request: api::LimitRate) -> Result<Done, ApiError> {
+    pub(super) async fn limit_rate(
+        &self,
+        caller: &Caller,
+        request: api::LimitRate,
+    ) -> Result<Done, ApiError> {
         let (user, per_second) = (request.user, request.per_second);
         let command = Command::Overload(OverloadCommand::LimitRate { user, per_second });
-        self.state.done(&caller, request.mutation, command).await
+        self.done(caller, request.mutation, command).await
     }
 
-    async fn list_key_history(
+    pub(super) async fn report_tail(
         &self,
-        caller: Caller,
-        request: api::ListKeys,
-    ) -> Result<api::KeyHistory, ApiError> {
-        self.state.list_key_history(&caller, request).await
-    }
-
-    async fn list_divergences(
-        &self,
-        caller: Caller,
-        request: api::ListDivergences,
-    ) -> Result<api::DivergenceList, ApiError> {
-        self.state.list_divergences(&caller, request).await
-    }
-
-    async fn report_tail(
-        &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::ReportTail,
     ) -> Result<Done, ApiError> {
         let command = Command::Divergences(DivergenceCommand::Report(Box::new(request.tail)));
-        self.state.done(&caller, request.mutation, command).await
+        self.done(caller, request.mutation, command).await
     }
 
-    async fn steer_divergence(
+    pub(super) async fn steer_divergence(
         &self,
-        caller: Caller,
+        caller: &Caller,
         request: api::SteerDivergence,
     ) -> Result<Done, ApiError> {
         let (id, shard, order) = (request.id, request.shard, request.order);
         let command = Command::Divergences(DivergenceCommand::Steer { id, shard, order });
-        self.state.done(&caller, request.mutation, command).await
-    }
-
-    async fn watch_routes(
-        &self,
-        caller: Caller,
-        request: api::WatchRoutes,
-    ) -> Result<ApiStream<api::RouteUpdate>, ApiError> {
-        routes::start(Arc::clone(&self.state), caller, request).await
+        self.done(caller, request.mutation, command).await
     }
 }

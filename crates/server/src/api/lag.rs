@@ -32,7 +32,11 @@ impl Lags {
 }
 
 impl ApiState {
-    pub(super) fn report_lag(&self, caller: &Caller, report: ReportLag) -> Result<Done, ApiError> {
+    pub(super) async fn report_lag(
+        &self,
+        caller: &Caller,
+        report: ReportLag,
+    ) -> Result<Done, ApiError> {
         let state = &self.publisher.version().state;
         crate::access::allow(
             state,

@@ -62,7 +62,7 @@ impl ApiState {
     pub(super) async fn prove_tenure(
         &self,
         caller: &Caller,
-        request: &ProveTenure,
+        request: ProveTenure,
     ) -> Result<SignedProof, ApiError> {
         let version = self.version_at(Freshness::default()).await?;
         let state = &version.state;
@@ -70,7 +70,7 @@ impl ApiState {
         // Even the reason for a refusal would tell who leads another team's group.
         let group = Some(request.group.as_str());
         access::allow(state, &caller.principal, Action::View, group)?;
-        let (session, mut proof) = proven(state, request, issuer(self.cluster))?;
+        let (session, mut proof) = proven(state, &request, issuer(self.cluster))?;
         let is_stranger = state.is_ownerless(session)
             && state
                 .allow(&caller.principal, Action::Contend, group)

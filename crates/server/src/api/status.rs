@@ -82,8 +82,8 @@ impl ApiState {
             .expect("it is never closed")
     }
 
-    pub(crate) async fn status(&self, caller: &Principal) -> Result<api::ServerStatus, ApiError> {
-        let pending = self.pending(caller).await;
+    pub(super) async fn status(&self, caller: &api::Caller) -> Result<api::ServerStatus, ApiError> {
+        let pending = self.pending(&caller.principal).await;
         let status = self.replica_status().await?;
         let version = self.publisher.version();
         let state = &version.state;
@@ -169,7 +169,7 @@ impl ApiState {
                 .filter_map(|port| upkeep::left(port))
                 .map(|left| left.as_secs())
                 .min(),
-            overrides: recent_overrides(state, caller, crate::clock::wall()),
+            overrides: recent_overrides(state, &caller.principal, crate::clock::wall()),
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
         })
     }

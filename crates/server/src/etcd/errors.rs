@@ -12,27 +12,23 @@ use quorate_replica::Refusal;
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use tonic::{Code, Status};
 
+use crate::policy::{Policy, Tag};
+
 /// How etcd refuses calls at a learner, which a server without state resembles.
 const NOT_SERVED: &str = "etcdserver: rpc not supported for learner";
-/// For these streams clients try another server only after `UNAVAILABLE`.
-pub(crate) const STREAMS: [&str; 5] = [
-    "/etcdserverpb.KV/RangeStream",
-    "/etcdserverpb.Watch/Watch",
-    "/etcdserverpb.Lease/LeaseKeepAlive",
-    "/etcdserverpb.Maintenance/Snapshot",
-    "/v3electionpb.Election/Observe",
-];
-/// From this API version on, clients expect `FAILED_PRECONDITION` for the refusal of other calls.
+/// From this API version on, clients expect `FAILED_PRECONDITION` for the refusal of a unary
+/// call. With a stream they try another server only after `UNAVAILABLE`.
 const FAILED_PRECONDITION_SINCE: (u32, u32) = (3, 6);
 
 /// The refusal of a call by a server without state. Its code makes the client try another server,
 /// with writes, too. Quorate's own client also reads the reason.
-pub(crate) fn not_served(mut why: ApiError, path: &str, headers: &HeaderMap) -> Status {
+pub(crate) fn not_served(mut why: ApiError, policy: &Policy, headers: &HeaderMap) -> Status {
     let version = headers
         .get("client-api-version")
         .and_then(|version| version.to_str().ok()?.split_once('.'))
         .and_then(|(major, minor)| Some((major.parse().ok()?, minor.parse().ok()?)));
-    let is_precondition = version >= Some(FAILED_PRECONDITION_SINCE) && !STREAMS.contains(&path);
+    let is_precondition =
+        version >= Some(FAILED_PRECONDITION_SINCE) && !policy.has(Tag::EtcdStream);
     if is_precondition {
         return Status::failed_precondition(NOT_SERVED);
     }
@@ -160,7 +156,7 @@ mod tests {
                 (name, axum::http::HeaderValue::from_static(value))
             });
             let why = ApiError::new(ApiErrorKind::Witness, "it holds no state");
-            not_served(why, path, &headers.collect()).code()
+            not_served(why, Policy::of(path), &headers.collect()).code()
         };
         let put = "/etcdserverpb.KV/Put";
         assert_eq!(code(put, None), Code::Unavailable);

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::State as Extract;
 use axum::http::{Request, Response};
@@ -17,18 +18,8 @@ use tonic::codegen::Service;
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
 use crate::contact::{Contact, NO_LEADER_TIME};
 use crate::http::Connection;
+use crate::policy::{Policy, Tag};
 use crate::{access, witness};
-
-/// Path prefixes of the methods that [`Gate::call`] serves.
-const KV: &str = "/etcdserverpb.KV/";
-pub(crate) const LEASE: &str = "/etcdserverpb.Lease/";
-pub(crate) const LOGIN: &str = "/etcdserverpb.Auth/Authenticate";
-pub(crate) const WATCHES: [&str; 2] = [
-    "/etcdserverpb.Watch/Watch",
-    "/v3electionpb.Election/Observe",
-];
-/// What a client waits for before its keep-alives flow. etcd's Go client logs in for each stream.
-const BEFORE_KEEP_ALIVES: [&str; 2] = [LOGIN, "/etcdserverpb.Lease/LeaseKeepAlive"];
 
 /// The checks before each call, and the services that are called most.
 #[derive(Clone)]
@@ -51,16 +42,6 @@ impl Gate {
         }
     }
 
-    /// Whether [`call`](Self::call) serves this path.
-    pub(crate) fn serves(path: &str) -> bool {
-        path.starts_with(KV) || path.starts_with(LEASE)
-    }
-
-    /// Whether a client's leases depend on this call.
-    pub(crate) fn is_for_leases(path: &str) -> bool {
-        BEFORE_KEEP_ALIVES.contains(&path)
-    }
-
     pub(crate) fn is_stuck(&self) -> bool {
         self.etcd.api.contact.is_stuck()
     }
@@ -68,17 +49,17 @@ impl Gate {
     /// Waits until this server has a leader, keeps up with it, and is no witness.
     pub(crate) async fn await_fitness(&self, at_most: Duration) {
         let api = &self.etcd.api;
-        let is_fit = |it: &Contact| !it.is_unfit_for_leases() && witness::refusal(api).is_none();
+        let is_fit =
+            |contact: &Contact| !contact.is_unfit_for_leases() && witness::refusal(api).is_none();
         api.contact
             .unless(is_fit, tokio::time::sleep(at_most))
             .await;
     }
 
     /// Serves a call about keys or leases. The router would take a tenth of its time.
-    pub(crate) async fn call(&self, request: Request<Body>) -> Response<Body> {
-        let is_of_lease = request.uri().path().starts_with(LEASE);
-        self.pass(request, async |request| {
-            let Ok(response) = if is_of_lease {
+    pub(crate) async fn call(&self, policy: &Policy, request: Request<Body>) -> Response<Body> {
+        self.pass(policy, request, async |request| {
+            let Ok(response) = if policy.has(Tag::DirectLease) {
                 self.lease.clone().call(request).await
             } else {
                 self.kv.clone().call(request).await
@@ -91,15 +72,16 @@ impl Gate {
     /// Passes a call on to `serve`, unless this server cannot serve it.
     async fn pass(
         &self,
+        policy: &Policy,
         request: Request<Body>,
         serve: impl AsyncFnOnce(Request<Body>) -> Response<Body>,
     ) -> Response<Body> {
-        if !Self::is_for_leases(request.uri().path()) {
-            return self.check_and_serve(request, serve).await;
+        if !policy.has(Tag::ForLeases) {
+            return self.check_and_serve(policy, request, serve).await;
         }
-        let has_password = request.uri().path() == LOGIN || caller::shows_token(request.headers());
+        let has_password = policy.has(Tag::Login) || caller::shows_token(request.headers());
         let connection = request.extensions().get::<Connection>().cloned();
-        let served = Box::pin(self.check_and_serve(request, serve));
+        let served = Box::pin(self.check_and_serve(policy, request, serve));
         let served = (self.etcd.api.contact)
             .unless(Contact::is_unfit_for_leases, served)
             .await;
@@ -116,20 +98,22 @@ impl Gate {
 
     async fn check_and_serve(
         &self,
+        policy: &Policy,
         mut request: Request<Body>,
         serve: impl AsyncFnOnce(Request<Body>) -> Response<Body>,
     ) -> Response<Body> {
-        if let Some(refused) = witness::refuse_etcd(&self.etcd.api, &request) {
+        if let Some(refused) = witness::refuse_etcd(&self.etcd.api, policy, &request) {
             return refused.into_http();
         }
-        if let Err(refused) = access::await_rights(&self.etcd.api, &mut request).await {
+        if let Err(refused) = access::await_rights(&self.etcd.api, policy, &mut request).await {
             return access::refusal_as_etcd(&refused).into_http();
         }
         caller::catch_up(&self.etcd.api, &mut request).await;
         let is_guarded = self.etcd.api.publisher.version().state.is_guarded();
         // Boxing this wait keeps the future of every call small.
         if is_guarded
-            && let Err(refused) = Box::pin(access::admit(&self.etcd.api, &mut request)).await
+            && let Err(refused) =
+                Box::pin(access::admit(&self.etcd.api, policy, &mut request)).await
         {
             return access::refusal_as_etcd(&refused).into_http();
         }
@@ -138,7 +122,7 @@ impl Gate {
         if needs_leader && self.etcd.api.contact.check(NO_LEADER_TIME).is_err() {
             return led::refusal().into_http();
         }
-        let is_watch = WATCHES.contains(&request.uri().path());
+        let is_watch = policy.has(Tag::Watch);
         let response = match crate::http::timeout_of(request.headers()) {
             // Not every client cancels a call at its deadline, and a `Lock` would stay in line.
             Some(limit) => match tokio::time::timeout(limit, serve(request)).await {
@@ -162,9 +146,10 @@ impl Gate {
 /// The layer for the services behind the router.
 pub(super) async fn pass(
     Extract(gate): Extract<Gate>,
+    Extension(policy): Extension<&'static Policy>,
     request: Request<Body>,
     next: Next,
 ) -> Response<Body> {
-    gate.pass(request, async |request| next.run(request).await)
+    gate.pass(policy, request, async |request| next.run(request).await)
         .await
 }

@@ -18,6 +18,7 @@ use futures_util::{Stream, StreamExt};
 use prost::Message;
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use quorate_types::Principal;
+use quorate_wire::rpc::{ETCD, Etcd, Rpc};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
@@ -37,88 +38,9 @@ use crate::admission::Admission;
 use crate::admission::blocking::run_admitted;
 use crate::http::meter::Meter;
 use crate::http::pacer::{Lane, Paced};
+use crate::policy::{Policy, gateway_paths};
 use body::{Trouble, Values};
 use codec::Raw;
-
-/// The current prefix, and the one that etcd 3.4 also serves.
-const PREFIXES: [&str; 2] = ["/v3", "/v3beta"];
-
-/// The path of each RPC, as in etcd 3.5.
-const PATHS: [(&str, &str, &str); 51] = [
-    ("/kv/range", KV, "Range"),
-    ("/kv/put", KV, "Put"),
-    ("/kv/deleterange", KV, "DeleteRange"),
-    ("/kv/txn", KV, "Txn"),
-    ("/kv/compaction", KV, "Compact"),
-    ("/watch", "etcdserverpb.Watch", "Watch"),
-    ("/lease/grant", LEASE, "LeaseGrant"),
-    ("/lease/revoke", LEASE, "LeaseRevoke"),
-    ("/kv/lease/revoke", LEASE, "LeaseRevoke"),
-    ("/lease/keepalive", LEASE, "LeaseKeepAlive"),
-    ("/lease/timetolive", LEASE, "LeaseTimeToLive"),
-    ("/kv/lease/timetolive", LEASE, "LeaseTimeToLive"),
-    ("/lease/leases", LEASE, "LeaseLeases"),
-    ("/kv/lease/leases", LEASE, "LeaseLeases"),
-    ("/cluster/member/add", CLUSTER, "MemberAdd"),
-    ("/cluster/member/remove", CLUSTER, "MemberRemove"),
-    ("/cluster/member/update", CLUSTER, "MemberUpdate"),
-    ("/cluster/member/list", CLUSTER, "MemberList"),
-    ("/cluster/member/promote", CLUSTER, "MemberPromote"),
-    ("/maintenance/alarm", MAINTENANCE, "Alarm"),
-    ("/maintenance/status", MAINTENANCE, "Status"),
-    ("/maintenance/defragment", MAINTENANCE, "Defragment"),
-    ("/maintenance/hash", MAINTENANCE, "Hash"),
-    ("/maintenance/hashkv", MAINTENANCE, "HashKV"),
-    ("/maintenance/snapshot", MAINTENANCE, "Snapshot"),
-    (
-        "/maintenance/transfer-leadership",
-        MAINTENANCE,
-        "MoveLeader",
-    ),
-    ("/maintenance/downgrade", MAINTENANCE, "Downgrade"),
-    ("/auth/enable", AUTH, "AuthEnable"),
-    ("/auth/disable", AUTH, "AuthDisable"),
-    ("/auth/status", AUTH, "AuthStatus"),
-    ("/auth/authenticate", AUTH, "Authenticate"),
-    ("/auth/user/add", AUTH, "UserAdd"),
-    ("/auth/user/get", AUTH, "UserGet"),
-    ("/auth/user/list", AUTH, "UserList"),
-    ("/auth/user/delete", AUTH, "UserDelete"),
-    ("/auth/user/changepw", AUTH, "UserChangePassword"),
-    ("/auth/user/grant", AUTH, "UserGrantRole"),
-    ("/auth/user/revoke", AUTH, "UserRevokeRole"),
-    ("/auth/role/add", AUTH, "RoleAdd"),
-    ("/auth/role/get", AUTH, "RoleGet"),
-    ("/auth/role/list", AUTH, "RoleList"),
-    ("/auth/role/delete", AUTH, "RoleDelete"),
-    ("/auth/role/grant", AUTH, "RoleGrantPermission"),
-    ("/auth/role/revoke", AUTH, "RoleRevokePermission"),
-    ("/election/campaign", ELECTION, "Campaign"),
-    ("/election/proclaim", ELECTION, "Proclaim"),
-    ("/election/leader", ELECTION, "Leader"),
-    ("/election/observe", ELECTION, "Observe"),
-    ("/election/resign", ELECTION, "Resign"),
-    ("/lock/lock", LOCK, "Lock"),
-    ("/lock/unlock", LOCK, "Unlock"),
-];
-
-/// The paths of the gateway, each with that of the call behind it.
-pub fn json_paths() -> impl Iterator<Item = (String, String)> {
-    PREFIXES.into_iter().flat_map(|prefix| {
-        let path = move |(path, service, name): (&str, &str, &str)| {
-            (format!("{prefix}{path}"), format!("/{service}/{name}"))
-        };
-        PATHS.into_iter().map(path)
-    })
-}
-
-const KV: &str = "etcdserverpb.KV";
-const LEASE: &str = "etcdserverpb.Lease";
-const CLUSTER: &str = "etcdserverpb.Cluster";
-const MAINTENANCE: &str = "etcdserverpb.Maintenance";
-const AUTH: &str = "etcdserverpb.Auth";
-const ELECTION: &str = "v3electionpb.Election";
-const LOCK: &str = "v3lockpb.Lock";
 
 /// Larger answers are converted to JSON on a blocking thread.
 const LARGE_BYTES: usize = 256 * 1024;
@@ -129,6 +51,7 @@ const QUEUE_MESSAGES: usize = 16;
 
 struct Method {
     path: PathAndQuery,
+    policy: &'static Policy,
     input: MessageDescriptor,
     output: MessageDescriptor,
     takes_stream: bool,
@@ -143,9 +66,9 @@ pub(super) fn routes(grpc: &Router, admission: &Arc<Admission>) -> Router {
     let pool = DescriptorPool::decode(quorate_wire::etcd::FILE_DESCRIPTOR_SET)
         .expect("it was compiled into this program");
     let mut router = Router::new();
-    for (path, service, name) in PATHS {
-        let method = Arc::new(method(&pool, service, name, admission));
-        for prefix in PREFIXES {
+    for rpc in ETCD {
+        let method = Arc::new(method(&pool, rpc, admission));
+        for path in gateway_paths(rpc.id) {
             let (grpc, method) = (grpc.clone(), Arc::clone(&method));
             let takes_stream = method.takes_stream;
             let answer = move |request: Request| answer(grpc.clone(), Arc::clone(&method), request);
@@ -153,24 +76,26 @@ pub(super) fn routes(grpc: &Router, admission: &Arc<Admission>) -> Router {
             if takes_stream {
                 verbs = verbs.get(move |request| websocket::serve(request, answer));
             }
-            router = router.route(&format!("{prefix}{path}"), verbs);
+            router = router.route(&path, verbs);
         }
     }
     router
 }
 
-fn method(pool: &DescriptorPool, service: &str, name: &str, admission: &Arc<Admission>) -> Method {
+fn method(pool: &DescriptorPool, rpc: &Rpc<Etcd>, admission: &Arc<Admission>) -> Method {
+    let (service, name) = rpc.names();
     let found = pool
         .get_service_by_name(service)
         .and_then(|service| service.methods().find(|method| method.name() == name))
         .unwrap_or_else(|| panic!("{service}/{name} is in the protos"));
     Method {
-        path: PathAndQuery::try_from(format!("/{service}/{name}")).expect("names are plain"),
+        path: PathAndQuery::from_static(rpc.path),
+        policy: Policy::of(rpc.path),
         input: found.input(),
         output: found.output(),
         takes_stream: found.is_client_streaming(),
         gives_stream: found.is_server_streaming(),
-        outlives_input: name == "Watch",
+        outlives_input: rpc.id == Etcd::Watch,
         admission: Arc::clone(admission),
     }
 }
@@ -182,6 +107,7 @@ async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response
     let values = Values::new(body, parts.extensions.remove::<Arc<Lane>>().map(Paced::new));
     let wrap = Wrap {
         metadata: metadata(&parts.headers),
+        policy: method.policy,
         principal: parts.extensions.remove(),
         meter: parts.extensions.remove(),
     };
@@ -199,6 +125,7 @@ async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response
 /// What a call takes along beside its messages.
 struct Wrap {
     metadata: MetadataMap,
+    policy: &'static Policy,
     principal: Option<Principal>,
     meter: Option<Arc<Meter>>,
 }
@@ -207,6 +134,7 @@ impl Wrap {
     fn request<T>(self, message: T) -> tonic::Request<T> {
         let mut request = tonic::Request::new(message);
         *request.metadata_mut() = self.metadata;
+        request.extensions_mut().insert(self.policy);
         if let Some(principal) = self.principal {
             request.extensions_mut().insert(principal);
         }

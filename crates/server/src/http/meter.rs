@@ -14,13 +14,13 @@ use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use quorate_replica::Refusal;
 
-use super::kind::{Kind, streams_requests};
 use super::pacer::{Lane, Paced, Pacers, Running};
 pub(crate) use super::upload::SharedIntake;
 use super::upload::{CALL_BYTES, Upload};
 use crate::admission::backlog::{BACKLOG, Backlog, Queued};
 use crate::admission::footprint::Footprint;
 use crate::admission::{Admission, Budget, COUNTED_BYTES, Counted, Intake};
+use crate::policy::{Kind, Policy, Tag};
 use crate::{access, etcd};
 
 /// What an open stream of keep-alives takes.
@@ -68,10 +68,11 @@ impl Meter {
     /// Passes a call to `handler`, unless it is refused.
     pub(super) async fn serve<F: Future<Output = Response<Body>> + Send + 'static>(
         self: Arc<Self>,
-        kind: Kind,
+        policy: &'static Policy,
         mut request: Request<Incoming>,
         handler: impl FnOnce(Request<Body>) -> F,
     ) -> Response<Body> {
+        let (kind, is_stream) = (policy.kind, policy.has(Tag::StreamsRequests));
         let is_grpc = access::is_grpc(request.headers());
         let refuse = |refusal| match kind {
             Kind::Stream | Kind::KeepAlive => {
@@ -79,7 +80,6 @@ impl Meter {
             }
             _ => etcd::refusal_response(etcd::of_refusal(refusal), is_grpc),
         };
-        let is_stream = streams_requests(request.uri().path());
         let intake = match self.begin(kind, is_stream) {
             Ok(intake) => SharedIntake::new(intake),
             Err(refusal) => return refuse(refusal),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
-use quorate_server::{CALLS, Needs, json_paths};
+use quorate_server::{Needs, json_paths, permissions};
 use quorate_types::{AccessGrant, AccessRole, Principal};
 use quorate_wire::ApiClient;
 use quorate_wire::api::{
@@ -150,19 +150,19 @@ async fn every_call_asks_for_the_role_in_its_row() {
             Some(name) => nobody.log_in(name, "pw").await.unwrap(),
         };
         let token = user.token.as_deref();
-        for (path, needs) in CALLS {
+        for (path, needs) in permissions() {
             let asked = path
                 .replace("/leader/", "/leader/orders/1")
                 .replace("/api/", "/api/v1/overview")
                 .replace("/record/", "/record/checkpoint");
             let told = call(&user.channel, token, &asked).await;
-            let expected = expected(*needs, caller);
+            let expected = expected(needs, caller);
             assert!(expected.is_none_or(|of| of == told), "{caller:?}: {path}");
         }
         for (json, grpc) in json_paths() {
-            let (_, needs) = CALLS.iter().find(|(path, _)| *path == grpc).unwrap();
+            let (_, needs) = permissions().find(|(path, _)| *path == grpc).unwrap();
             let told = call(&user.channel, token, &json).await;
-            let expected = expected(*needs, caller);
+            let expected = expected(needs, caller);
             assert!(expected.is_none_or(|of| of == told), "{caller:?}: {json}");
         }
     }

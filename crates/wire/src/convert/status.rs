@@ -24,15 +24,33 @@ fn names_to(names: Vec<GroupName>) -> Vec<String> {
     names.into_iter().map(String::from).collect()
 }
 
-impl From<proto::Warning> for Warning {
-    fn from(warning: proto::Warning) -> Self {
-        Self::new(warning.code, warning.message)
+impl TryFrom<proto::ListWarningsReply> for Vec<Warning> {
+    type Error = ApiError;
+    fn try_from(reply: proto::ListWarningsReply) -> Decoded<Self> {
+        let plain = |warning: proto::Warning| Warning::new(warning.code, warning.message);
+        Ok(reply.warnings.into_iter().map(plain).collect())
     }
 }
 
-impl From<Warning> for proto::Warning {
-    fn from(Warning { code, message }: Warning) -> Self {
-        Self { code, message }
+impl From<Vec<Warning>> for proto::ListWarningsReply {
+    fn from(warnings: Vec<Warning>) -> Self {
+        let encoded = |Warning { code, message }| proto::Warning { code, message };
+        Self {
+            warnings: warnings.into_iter().map(encoded).collect(),
+        }
+    }
+}
+
+impl TryFrom<proto::TransferLeaderReply> for () {
+    type Error = ApiError;
+    fn try_from(_: proto::TransferLeaderReply) -> Decoded<Self> {
+        Ok(())
+    }
+}
+
+impl From<()> for proto::TransferLeaderReply {
+    fn from((): ()) -> Self {
+        Self {}
     }
 }
 

@@ -164,9 +164,8 @@ fn every_rpc_has_a_path() {
         // etcd has no path for it either.
         .filter(|name| name != "etcdserverpb.KV.RangeStream")
         .collect();
-    let served: BTreeSet<_> = PATHS
-        .iter()
-        .map(|(_, service, name)| format!("{service}.{name}"))
+    let served: BTreeSet<_> = crate::policy::json_paths()
+        .map(|(_, grpc)| grpc[1..].replace('/', "."))
         .collect();
     assert_eq!(served, all);
     assert_eq!(all.len(), 48);

@@ -1,13 +1,12 @@
-//! Compares the policy of every path with `tests/golden/policy.txt`. `UPDATE_EXPECT=1` rewrites it.
+//! Rules for all rows, and a comparison with `tests/golden/policy.txt`. `UPDATE_EXPECT=1` rewrites
+//! that file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use prost_reflect::DescriptorPool;
 
-use super::kind::{Kind, streams_requests};
-use crate::etcd::{Gate, errors, gate, json_paths};
-use crate::{access, witness};
+use super::*;
 
 /// Paths that no proto describes: health checks, HTTP routes, and some that nothing serves.
 const OTHER_PATHS: &str = "
@@ -38,29 +37,28 @@ fn rpc_paths() -> Vec<String> {
 
 fn describe(path: &str) -> String {
     let is_grpc = (path.split('/').nth(1)).is_some_and(|service| service.find('.') > Some(0));
-    let kind = Kind::of(path);
+    let policy = Policy::of(path);
+    let kind = policy.kind;
     let is_traced = !kind.is_vital() && kind != Kind::Stream;
-    let is_lease = path.starts_with(gate::LEASE);
     let flags = [
-        ("streams-requests", streams_requests(path)),
-        ("etcd-stream", errors::STREAMS.contains(&path)),
-        ("witness", witness::SERVED_BY_ALL.contains(&path)),
-        ("diagnosis", access::DIAGNOSES.contains(&path)),
-        ("keep-alives", access::KEEP_ALIVES.contains(&path)),
-        // As in `access::admit`.
-        ("probe", path == "/quorate.v1.Quorate/Contract"),
-        ("direct-kv", Gate::serves(path) && !is_lease),
-        ("direct-lease", Gate::serves(path) && is_lease),
-        ("for-leases", Gate::is_for_leases(path)),
-        ("login", path == gate::LOGIN),
-        ("watch", gate::WATCHES.contains(&path)),
+        ("streams-requests", policy.has(Tag::StreamsRequests)),
+        ("etcd-stream", policy.has(Tag::EtcdStream)),
+        ("witness", policy.has(Tag::OnWitness)),
+        ("diagnosis", policy.has(Tag::Diagnosis)),
+        ("keep-alives", policy.has(Tag::KeepAlives)),
+        ("probe", policy.has(Tag::Probe)),
+        ("direct-kv", policy.has(Tag::DirectKv)),
+        ("direct-lease", policy.has(Tag::DirectLease)),
+        ("for-leases", policy.has(Tag::ForLeases)),
+        ("login", policy.has(Tag::Login)),
+        ("watch", policy.has(Tag::Watch)),
         // As in `Service::call`.
         (
             "begins-trace",
-            is_traced && (is_grpc || path.starts_with("/v3")),
+            is_traced && (is_grpc || policy.has(Tag::Gateway)),
         ),
     ];
-    let needs = access::needs(path).map_or("-".to_owned(), |needs| format!("{needs:?}"));
+    let needs = (policy.needs).map_or("-".to_owned(), |needs| format!("{needs:?}"));
     let flags = flags.iter().filter(|(_, is_set)| *is_set);
     let flags: String = flags.map(|(name, _)| format!(" {name}")).collect();
     format!("{needs} {kind:?}{flags}")
@@ -88,4 +86,35 @@ fn every_path_has_its_recorded_policy() {
         assert_eq!(found, recorded);
     }
     assert_eq!(found.lines().count(), recorded.lines().count());
+}
+
+#[test]
+fn every_call_of_the_protos_has_a_row_and_no_other() {
+    let native = NATIVE.iter().map(|rpc| rpc.path);
+    let rows: BTreeSet<_> = native.chain(ETCD.iter().map(|rpc| rpc.path)).collect();
+    let declared = rpc_paths();
+    assert_eq!(rows, declared.iter().map(String::as_str).collect());
+    let count = served_paths().count() + json_paths().count();
+    assert_eq!(POLICIES.by_path.len(), count, "a path has two rows");
+}
+
+#[test]
+fn only_native_calls_that_change_nothing_may_lose_their_answer() {
+    use quorate_wire::rpc::Native::{ListAccess, TakeShards};
+    for rpc in NATIVE {
+        let policy = Policy::of(rpc.path);
+        let needs_more = matches!(rpc.id, ListAccess | TakeShards);
+        if matches!(policy.kind, Kind::Read | Kind::Stream) && !needs_more {
+            assert_eq!(policy.needs, Some(Needs::Role(Action::View)), "{rpc:?}");
+        }
+    }
+}
+
+#[test]
+fn a_call_of_the_gateway_has_the_kind_of_its_grpc_call() {
+    for (json, grpc) in json_paths() {
+        if Policy::of(&grpc).kind != Kind::Read {
+            assert_eq!(Policy::of(&json).kind, Policy::of(&grpc).kind, "{json}");
+        }
+    }
 }

@@ -1,0 +1,66 @@
+//! Implements [`Api`]: each unary RPC calls the method of `ApiState` that has its name.
+
+use std::convert::identity;
+use std::sync::Arc;
+
+use quorate_wire::ProofKeys;
+use quorate_wire::api::*;
+use tokio_stream::StreamExt as _;
+
+use super::{ServerApi, node_stream, routes, watch};
+
+/// The table needs one word for each type.
+type Warnings = Vec<Warning>;
+
+macro_rules! forward {
+    ($streams:tt $(
+        $(#[$doc:meta])* $rpc:ident $policy:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt $default:tt
+    )*) => {
+        #[tonic::async_trait]
+        impl Api for ServerApi {
+            async fn node(
+                &self,
+                caller: Caller,
+                up: ApiStream<NodeUp>,
+            ) -> Result<ApiStream<NodeDown>, ApiError> {
+                let down = self.session(caller, up).await?;
+                let plain = down.map(|message| message.map(SessionDown::into_plain));
+                Ok(Box::pin(plain.filter_map(Result::transpose)))
+            }
+
+            async fn session(
+                &self,
+                caller: Caller,
+                up: ApiStream<NodeUp>,
+            ) -> Result<ApiStream<SessionDown>, ApiError> {
+                Ok(node_stream::start(Arc::clone(&self.state), caller, up))
+            }
+
+            async fn watch_groups(
+                &self,
+                caller: Caller,
+                request: WatchGroups,
+            ) -> Result<ApiStream<WatchItem>, ApiError> {
+                watch::start(Arc::clone(&self.state), caller, request).await
+            }
+
+            async fn watch_routes(
+                &self,
+                caller: Caller,
+                request: WatchRoutes,
+            ) -> Result<ApiStream<RouteUpdate>, ApiError> {
+                routes::start(Arc::clone(&self.state), caller, request).await
+            }
+
+            $(async fn $method(
+                &self,
+                caller: Caller,
+                $(request: $request,)?
+            ) -> Result<$answer, ApiError> {
+                self.state.$method(&caller, $(identity::<$request>(request))?).await
+            })*
+        }
+    };
+}
+quorate_wire::native_calls!(forward);

@@ -1,0 +1,221 @@
+//! The table of `quorate.v1`: one row for each RPC, with its policy and its signature.
+//!
+//! The rows generate [`Api`](crate::api::Api), the gRPC service, [`ApiClient`](crate::ApiClient)
+//! and the [`WireMessage`](crate::WireMessage)s, and in `quorate-server` the policy and the calls
+//! of the handlers.
+
+/// Passes the table of RPCs to the macro `$generate`. A row is:
+///
+/// ```text
+/// /// The documentation of the method.
+/// NameInTheProto [permission, overload class, tags...]
+/// fn method(Request) -> Answer { the method's default in `Api` }
+/// ```
+///
+/// `policy.rs` of the server defines the words in brackets. `Api` is released, so a new row needs a
+/// default instead of `;`. The streams come first, with their policy only: their methods differ too
+/// much to be generated.
+#[macro_export]
+macro_rules! native_calls {
+    ($generate:ident) => {
+        $generate! {
+            {
+                Node [Role(Contend), Vital, KeepAlives]
+                WatchGroups [Role(View), Stream]
+                WatchRoutes [Role(View), Stream]
+            }
+
+            /// Creates groups: all of them, or none if one fails.
+            CreateGroups [Role(CreateGroup), Other]
+            fn create_groups(CreateGroups) -> Done;
+            /// Replaces a group's spec.
+            UpdateGroup [Role(UpdateGroup), Other]
+            fn update_group(UpdateGroup) -> Done;
+            /// Deletes a group.
+            DeleteGroup [Role(DeleteGroup), Other]
+            fn delete_group(DeleteGroup) -> Done;
+            /// Reads one group.
+            GetGroup [Role(View), Read]
+            fn get_group(GetGroup) -> GroupDetail;
+            /// Reads groups, sorted by name.
+            ListGroups [Role(View), Read]
+            fn list_groups(ListGroups) -> GroupPage;
+            /// Explains who leads a group, and why.
+            ExplainGroup [Role(View), Read]
+            fn explain_group(ExplainGroup) -> Explanation;
+            /// Moves a group's leadership.
+            TransferGroup [Role(Transfer), Other]
+            fn transfer_group(TransferGroup) -> Done;
+            /// Cancels a pending handover.
+            AbortTransfer [Role(AbortTransfer), Other]
+            fn abort_transfer(AbortTransfer) -> Done;
+            /// Starts handovers from nodes that hold more than their share.
+            Rebalance [Role(Rebalance), Other]
+            fn rebalance(Rebalance) -> Moving;
+            /// Reads all nodes.
+            ListNodes [Role(View), Read]
+            fn list_nodes(Freshness) -> NodeList;
+            /// Opens, cordons or drains a node.
+            AdmitNode [Role(AdmitNode), Other]
+            fn admit_node(AdmitNode) -> Done;
+            /// Ends a node's session.
+            RevokeSession [Role(RevokeSession), Other]
+            fn revoke_session(RevokeSession) -> Done;
+            /// Returns this server's status.
+            Status [Role(View), Other, OnWitness, Diagnosis]
+            fn status() -> ServerStatus;
+            /// Returns this server's problems that need an operator.
+            ListWarnings [Role(View), Read, Diagnosis]
+            fn list_warnings() -> Warnings { Ok(Vec::new()) }
+            /// What this server has seen of failovers, pauses and growth.
+            GetHistory [Role(View), Read]
+            fn get_history(GetHistory) -> HistoryDocument { refuse(NO_HISTORY) }
+            /// Shows a database's replicas in this server's console.
+            ReportLag [Role(Contend), Other]
+            fn report_lag(ReportLag) -> Done { refuse(NO_CONSOLE) }
+            /// Makes another server the leader of the backbone.
+            TransferLeader [Role(TransferLeader), Other]
+            fn transfer_leader(TransferLeader) -> ();
+            /// Changes the membership.
+            ChangeMembers [Role(ChangeMembers), Other]
+            fn change_members(ChangeMembers) -> Membership;
+            /// Returns the transitions of the lifecycle.
+            Contract [Role(View), Other, OnWitness, Diagnosis, Probe]
+            fn contract() -> Contract;
+            /// Changes users' roles, or turns access control on or off.
+            ChangeAccess [Role(ChangeAccess), Other]
+            fn change_access(ChangeAccess) -> Done { refuse(NO_ACCESS) }
+            /// Reads all users' roles.
+            ListAccess [Role(ChangeAccess), Read]
+            fn list_access(ListAccess) -> AccessList { refuse(NO_ACCESS) }
+            /// Reads the changes that wait for approvals.
+            ListChanges [Role(View), Read]
+            fn list_changes(ListChanges) -> ChangeList { refuse(NO_ACCESS) }
+            /// Decides about a change that waits for approvals.
+            // Who may decide depends on the change, so `apply` checks it.
+            DecideChange [User, Other]
+            fn decide_change(DecideChange) -> Decided { refuse(NO_ACCESS) }
+            /// Proves that a group's leader leads it.
+            // The handler admits only the leader of the group, and operators.
+            ProveTenure [User, Other]
+            fn prove_tenure(ProveTenure) -> SignedProof { refuse(NO_PROOFS) }
+            /// Reads the keys that verify proofs.
+            ListKeys [Role(View), Read]
+            fn list_keys(ListKeys) -> ProofKeys { refuse(NO_PROOFS) }
+            /// Lists all keys that the servers have had.
+            ListKeyHistory [Role(View), Read]
+            fn list_key_history(ListKeys) -> KeyHistory { refuse(NO_KEY_HISTORY) }
+            /// Reads the record of who led what, when and why.
+            ReadRecord [Role(View), Read]
+            fn read_record(ReadRecord) -> RecordPage { refuse(NO_RECORD) }
+            /// Starts an operation.
+            StartOperation [Role(Operate), Other]
+            fn start_operation(StartOperation) -> OperationStarted { refuse(NO_OPERATIONS) }
+            /// Lists operations and agents.
+            ListOperations [Role(View), Read]
+            fn list_operations(ListOperations) -> OperationList { refuse(NO_OPERATIONS) }
+            /// Steers an operation.
+            SteerOperation [Role(Operate), Other]
+            fn steer_operation(SteerOperation) -> Done { refuse(NO_OPERATIONS) }
+            /// Offers to carry out steps on a node.
+            OfferSteps [Role(Contend), Vital]
+            fn offer_steps(OfferSteps) -> Done { refuse(NO_OPERATIONS) }
+            /// Returns what an agent is to do.
+            TakeSteps [Role(Contend), Vital]
+            fn take_steps(TakeSteps) -> StepOrders { refuse(NO_OPERATIONS) }
+            /// Reports what became of a step.
+            ReportStep [Role(Contend), Vital]
+            fn report_step(ReportStep) -> Done { refuse(NO_OPERATIONS) }
+            /// Creates a set of shards.
+            CreateShards [Role(CreateGroup), Other]
+            fn create_shards(CreateShards) -> Done { refuse(NO_SHARDS) }
+            /// Lists sets, hosts and shards.
+            ListShards [Role(View), Read]
+            fn list_shards(ListShards) -> ShardList { refuse(NO_SHARDS) }
+            /// Moves, splits, merges or deletes shards.
+            // Deleting a set needs another role, so `apply` checks it.
+            SteerShards [User, Other]
+            fn steer_shards(SteerShards) -> Done { refuse(NO_SHARDS) }
+            /// Offers a session's node as a host.
+            HostShards [Role(Contend), Vital]
+            fn host_shards(HostShards) -> Done { refuse(NO_SHARDS) }
+            /// Returns what a session's node is to host.
+            TakeShards [Role(Contend), Read]
+            fn take_shards(TakeShards) -> ShardNews { refuse(NO_SHARDS) }
+            /// Ends a shard that was merged.
+            FinishMerge [Role(Contend), Other]
+            fn finish_merge(FinishMerge) -> Done { refuse(NO_SHARDS) }
+            /// Offers a session's node as a host that keeps the rules of replica sets.
+            HostReplicas [Role(Contend), Vital]
+            fn host_replicas(HostReplicas) -> Done { refuse(NO_REPLICAS) }
+            /// Reports about a node's copies.
+            ReportReplicas [Role(Contend), Vital]
+            fn report_replicas(ReportReplicas) -> RequestDone { refuse(NO_REPLICAS) }
+            /// Reads a page of a set's shards, or the health of all sets.
+            PageShards [Role(View), Read]
+            fn page_shards(PageShards) -> ShardPage { refuse(NO_REPLICAS) }
+            /// Lists the groups that stay without a leader for lack of data.
+            ListBlocked [Role(View), Read]
+            fn list_blocked(ListBlocked) -> BlockedList { refuse(NO_REPLICAS) }
+            /// Elects a leader in blocked groups, although it may lack acknowledged writes.
+            AcceptLoss [Role(ForcedTransfer), Other]
+            fn accept_loss(AcceptLoss) -> Moving { refuse(NO_REPLICAS) }
+            /// Adds a named node to a set with one shard, or removes it.
+            ResizeSet [User, Other]
+            fn resize_set(ResizeSet) -> Done { refuse(NO_REPLICAS) }
+            /// Frees the name of a node and of its agent.
+            ReleaseName [Role(ChangeAccess), Other]
+            fn release_name(ReleaseName) -> Done { refuse(NO_REPLICAS) }
+            /// The mode and the rate limits.
+            GetOverload [Role(View), Read]
+            fn get_overload(GetOverload) -> OverloadView { refuse(NO_MODES) }
+            /// Fixes the mode, or lets it follow the load.
+            PinMode [Role(Operate), Vital]
+            fn pin_mode(PinMode) -> Done { refuse(NO_MODES) }
+            /// Sets or removes a user's rate limit.
+            LimitRate [Role(ChangeAccess), Vital]
+            fn limit_rate(LimitRate) -> Done { refuse(NO_MODES) }
+            /// The open divergences, and the latest closed ones.
+            ListDivergences [Role(View), Read]
+            fn list_divergences(ListDivergences) -> DivergenceList { refuse(NO_DIVERGENCES) }
+            /// Records a tail, or what has become of it.
+            ReportTail [Role(Contend), Other]
+            fn report_tail(ReportTail) -> Done { refuse(NO_DIVERGENCES) }
+            /// Gives a tail's node an order.
+            SteerDivergence [Role(Transfer), Other]
+            fn steer_divergence(SteerDivergence) -> Done { refuse(NO_DIVERGENCES) }
+            /// Starts an operation with pacing.
+            StartPacedOperation [Role(Operate), Other]
+            fn start_paced_operation(StartPacedOperation) -> OperationStarted { refuse(TOO_OLD) }
+            /// Operations with times and output, and all known agents.
+            DescribeOperations [Role(View), Read]
+            fn describe_operations(ListOperations) -> OperationDetails { refuse(TOO_OLD) }
+            /// Ends an operation without undoing it. A second call also stops its running steps.
+            CancelOperation [Role(Operate), Other]
+            fn cancel_operation(CancelOperation) -> Done { refuse(TOO_OLD) }
+            /// Leaves a node out of an operation, and out of its budget.
+            ExcludeNode [Role(Operate), Other]
+            fn exclude_node(ExcludeNode) -> Done { refuse(TOO_OLD) }
+            /// Forgets an agent that is gone, or that its node had a session.
+            ForgetAgent [Role(Operate), Other]
+            fn forget_agent(ForgetAgent) -> Done { refuse(TOO_OLD) }
+            /// The agents of a managed database.
+            ListSetAgents [Role(View), Read]
+            fn list_set_agents(ListSetAgents) -> SetAgents { refuse(TOO_OLD) }
+            /// Offers to run steps on a node, with the node's health. Call it again when either
+            /// changes.
+            OfferAgent [Role(Contend), Vital]
+            fn offer_agent(OfferAgent) -> Done { refuse(TOO_OLD) }
+            /// An agent's orders, with their history. Answers once they changed, or after some
+            /// seconds.
+            TakeOrders [Role(Contend), Vital]
+            fn take_orders(TakeSteps) -> AgentOrders { refuse(TOO_OLD) }
+            /// Reports how an order ended, with its output.
+            EndStep [Role(Contend), Vital]
+            fn end_step(EndStep) -> Done { refuse(TOO_OLD) }
+            /// Proves that an item is in the record, or that the record continues an earlier one.
+            ProveRecord [Role(View), Other]
+            fn prove_record(ProveRecord) -> RecordProof { refuse(NO_RECORD) }
+        }
+    };
+}
