@@ -26,6 +26,7 @@ pub use self::endpoint::TlsFiles;
 pub(crate) use self::endpoint::Traffic;
 use crate::backoff::{Backoff, request_id};
 use crate::deadline::Deadline;
+use crate::erased::{self, Answer, Pending, erase, restore};
 use crate::error::{Error, ErrorKind};
 use crate::login::Login;
 
@@ -41,6 +42,8 @@ const ASK_NEXT_AFTER: Duration = Duration::from_millis(500);
 
 /// A session or watch logs a warning after this many failed attempts in a row at every server.
 const WARNING_ROUNDS: usize = 8;
+
+type Call<'a> = erased::Call<'a, ApiClient, Duration, ApiError>;
 
 /// How to reach the cluster.
 #[derive(Clone)]
@@ -309,59 +312,63 @@ impl Client {
     }
 
     /// Sends a read to one server after another until one answers.
-    pub(crate) async fn read<T, Fut>(
+    pub(crate) async fn read<T: Send + 'static, Fut>(
         &self,
         what: &str,
-        call: impl Fn(ApiClient, Duration) -> Fut,
+        call: impl Fn(ApiClient, Duration) -> Fut + Send + Sync,
     ) -> Result<T, Error>
     where
-        Fut: Future<Output = Result<T, ApiError>>,
+        Fut: Future<Output = Result<T, ApiError>> + Send,
     {
-        // A read has no effect, so one with an unknown outcome is simply repeated.
-        self.attempts(call)
-            .await
-            .map_err(|(error, _)| Error::api(what, error.of_read()))
+        self.read_erased(what, erase(call)).await.map(restore)
+    }
+
+    fn read_erased<'a>(&'a self, what: &'a str, call: Call<'a>) -> Pending<'a, Error> {
+        Box::pin(async move {
+            // A read has no effect, so one with an unknown outcome is simply repeated.
+            let result = self.attempts(call).await;
+            result.map_err(|(error, _)| Error::api(what, error.of_read()))
+        })
     }
 
     /// Sends a change to one server after another, under one request id, until it is decided. Its
     /// outcome stays unknown only if the deadline passes.
-    async fn change<T, Fut>(
+    async fn change<T: Send + 'static, Fut>(
         &self,
         what: &str,
-        call: impl Fn(ApiClient, Mutation, Duration) -> Fut,
+        call: impl Fn(ApiClient, Mutation, Duration) -> Fut + Send + Sync,
     ) -> Result<T, Error>
     where
-        Fut: Future<Output = Result<T, ApiError>>,
+        Fut: Future<Output = Result<T, ApiError>> + Send,
     {
         let mutation = Mutation {
             request_id: request_id(),
             contract: CONTRACT,
         };
-        let result = self
-            .attempts(|api, timeout| call(api, mutation, timeout))
-            .await;
-        result.map_err(|(error, maybe_applied)| {
-            // A later definite refusal decides the request, since the id was the same. A server
-            // that could not try it decides nothing.
-            if maybe_applied && (error.kind.is_transient() || error.kind == ApiErrorKind::Internal)
-            {
-                Error::maybe_applied(what, error)
-            } else {
-                Error::api(what, error)
-            }
+        let call = erase(move |api, timeout| call(api, mutation, timeout));
+        self.change_erased(what, call).await.map(restore)
+    }
+
+    fn change_erased<'a>(&'a self, what: &'a str, call: Call<'a>) -> Pending<'a, Error> {
+        Box::pin(async move {
+            self.attempts(call).await.map_err(|(error, maybe_applied)| {
+                // A later definite refusal decides the request, since the id was the same. A server
+                // that could not try it decides nothing.
+                let is_undecided =
+                    error.kind.is_transient() || error.kind == ApiErrorKind::Internal;
+                if maybe_applied && is_undecided {
+                    Error::maybe_applied(what, error)
+                } else {
+                    Error::api(what, error)
+                }
+            })
         })
     }
 
     /// Asks one server after another, the next one also while a slow one may still answer.
     ///
     /// Fails with the last error, and whether any attempt may have been applied.
-    async fn attempts<T, Fut>(
-        &self,
-        call: impl Fn(ApiClient, Duration) -> Fut,
-    ) -> Result<T, (ApiError, bool)>
-    where
-        Fut: Future<Output = Result<T, ApiError>>,
-    {
+    async fn attempts(&self, call: Call<'_>) -> Result<Answer, (ApiError, bool)> {
         let mut deadline = Deadline::new(Instant::now(), self.inner.options.timeout);
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
         // When the first attempt began that may have been applied.
@@ -426,20 +433,17 @@ impl Client {
     }
 
     /// One attempt at the server at position `at`. Also returns that position and the start.
-    async fn attempt<T, Fut>(
+    async fn attempt(
         &self,
         at: usize,
         timeout: Duration,
         unknown_since: Option<Instant>,
-        call: &impl Fn(ApiClient, Duration) -> Fut,
-    ) -> (usize, Instant, Result<T, ApiError>)
-    where
-        Fut: Future<Output = Result<T, ApiError>>,
-    {
+        call: &Call<'_>,
+    ) -> (usize, Instant, Result<Answer, ApiError>) {
         let (address, _) = self.server(at);
         let began = Instant::now();
         let call = |api: ApiClient, timeout| {
-            let age = unknown_since.map(|it| it.elapsed());
+            let age = unknown_since.map(|since| since.elapsed());
             call(api.with_retry_age(age), timeout)
         };
         let ask = async {

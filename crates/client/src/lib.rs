@@ -42,6 +42,7 @@ mod client;
 mod clock;
 mod deadline;
 pub mod divergence;
+mod erased;
 mod error;
 #[cfg(test)]
 mod fake;

@@ -95,7 +95,7 @@ impl Client {
     async fn ask_for_shards(
         &self,
         what: &str,
-        for_what: impl Fn(&mut ListShards),
+        for_what: impl Fn(&mut ListShards) + Sync,
     ) -> Result<ShardList, Error> {
         self.read(what, |api, timeout| {
             let mut request = ListShards::default();

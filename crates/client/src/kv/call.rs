@@ -12,6 +12,7 @@ use super::Kv;
 use super::error::{Attempt, KvFault};
 use crate::backoff::Backoff;
 use crate::deadline::Deadline;
+use crate::erased::{self, Answer, Pending, erase, restore};
 use crate::error::Error;
 
 /// Time for a read at one server; half of the call's timeout, if that is longer.
@@ -53,61 +54,78 @@ impl Meta {
     }
 }
 
+type Call<'a> = erased::Call<'a, Channel, Meta, Status>;
+
+fn body<T: 'static>(answer: Answer) -> T {
+    restore::<Response<T>>(answer).into_inner()
+}
+
 impl Kv {
     /// Sends a read to one server after another until one answers.
-    pub(super) async fn read<T, Fut>(
+    pub(super) async fn read<T: Send + 'static, Fut>(
         &self,
         what: &str,
         min_revision: u64,
-        call: impl Fn(Channel, Meta) -> Fut,
+        call: impl Fn(Channel, Meta) -> Fut + Send + Sync,
     ) -> Result<T, Error>
     where
-        Fut: Future<Output = Result<Response<T>, Status>>,
+        Fut: Future<Output = Result<Response<T>, Status>> + Send,
     {
         let patience = READ_ATTEMPT_MIN.max(self.client.options().timeout / 2);
-        self.attempts(patience, min_revision, true, call)
+        self.attempts(patience, min_revision, true, erase(call))
             .await
+            .map(body)
             .map_err(|attempt| attempt.of_read(what))
     }
 
     /// Like [`read`](Self::read), but it leaves a silent server before a short lease can end.
-    pub(super) async fn renew<T, Fut>(
+    pub(super) async fn renew<T: Send + 'static, Fut>(
         &self,
         what: &str,
-        call: impl Fn(Channel, Meta) -> Fut,
+        call: impl Fn(Channel, Meta) -> Fut + Send + Sync,
     ) -> Result<T, Error>
     where
-        Fut: Future<Output = Result<Response<T>, Status>>,
+        Fut: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        self.attempts(RENEW_ATTEMPT, 0, true, call)
+        self.attempts(RENEW_ATTEMPT, 0, true, erase(call))
             .await
+            .map(body)
             .map_err(|attempt| attempt.of_read(what))
     }
 
     /// Sends a write to the next server only if it was definitely refused, or never sent.
-    pub(super) async fn write<T, Fut>(
+    pub(super) async fn write<T: Send + 'static, Fut>(
         &self,
         what: &str,
-        call: impl Fn(Channel, Meta) -> Fut,
+        call: impl Fn(Channel, Meta) -> Fut + Send + Sync,
     ) -> Result<T, Error>
     where
-        Fut: Future<Output = Result<Response<T>, Status>>,
+        Fut: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        self.attempts(self.client.options().timeout, 0, false, call)
+        self.attempts(self.client.options().timeout, 0, false, erase(call))
             .await
+            .map(body)
             .map_err(|attempt| attempt.of_write(what))
     }
 
-    async fn attempts<T, Fut>(
+    /// Boxed, so that the loop is compiled only in this crate.
+    fn attempts<'a>(
+        &'a self,
+        patience: Duration,
+        min_revision: u64,
+        is_read: bool,
+        call: Call<'a>,
+    ) -> Pending<'a, Attempt> {
+        Box::pin(self.retry(patience, min_revision, is_read, call))
+    }
+
+    async fn retry(
         &self,
         patience: Duration,
         min_revision: u64,
         is_read: bool,
-        call: impl Fn(Channel, Meta) -> Fut,
-    ) -> Result<T, Attempt>
-    where
-        Fut: Future<Output = Result<Response<T>, Status>>,
-    {
+        call: Call<'_>,
+    ) -> Result<Answer, Attempt> {
         let mut deadline = Deadline::new(Instant::now(), self.client.options().timeout);
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
         let mut at = self.client.preferred();
@@ -135,7 +153,7 @@ impl Kv {
                 };
                 let answer = tokio::time::timeout(timeout, call(api.channel(), meta)).await;
                 match answer {
-                    Ok(Ok(answer)) => Ok(answer.into_inner()),
+                    Ok(Ok(answer)) => Ok(answer),
                     Ok(Err(status)) => Err(Attempt::from_status(address, &status)),
                     Err(_) => Err(Attempt::silent(address, timeout)),
                 }
