@@ -113,6 +113,41 @@ impl Careful {
     }
 }
 
+/// The headings of `--help`, each with its commands.
+pub(crate) const GROUPS: &[(&str, &[&str])] = &[
+    ("Try it", &["demo", "dev", "bench"]),
+    ("Diagnose", &["status", "why", "advise", "audit"]),
+    (
+        "Elect leaders",
+        &["contend", "group", "node", "session", "contract"],
+    ),
+    (
+        "Run databases",
+        &[
+            "redis",
+            "shards",
+            "agent",
+            "op",
+            "divergence",
+            "accept-loss",
+        ],
+    ),
+    ("Use keys", &["kv", "lease", "lock", "import"]),
+    ("Control access", &["access", "approvals", "proof"]),
+    (
+        "Run servers",
+        &[
+            "server",
+            "member",
+            "transfer-leader",
+            "overload",
+            "snapshot",
+            "recover",
+        ],
+    ),
+    ("Other", &["completion", "version"]),
+];
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a server.

@@ -1,38 +1,6 @@
 //! Lists the commands in `--help` by task. clap has headings only for flags.
 
-const GROUPS: &[(&str, &[&str])] = &[
-    ("Try it", &["demo", "dev", "bench"]),
-    ("Diagnose", &["status", "why", "advise", "audit"]),
-    (
-        "Elect leaders",
-        &["contend", "group", "node", "session", "contract"],
-    ),
-    (
-        "Run databases",
-        &[
-            "redis",
-            "shards",
-            "agent",
-            "op",
-            "divergence",
-            "accept-loss",
-        ],
-    ),
-    ("Use keys", &["kv", "lease", "lock", "import"]),
-    ("Control access", &["access", "approvals", "proof"]),
-    (
-        "Run servers",
-        &[
-            "server",
-            "member",
-            "transfer-leader",
-            "overload",
-            "snapshot",
-            "recover",
-        ],
-    ),
-    ("Other", &["completion", "version"]),
-];
+use crate::args::GROUPS;
 
 pub(crate) fn grouped(command: clap::Command) -> clap::Command {
     let (heading, literal) = (

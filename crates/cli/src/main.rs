@@ -83,7 +83,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Command::Version => commands::version::run(cli.global.output),
         Command::DemoCheck(check) => check.run(),
         Command::Bench(bench) => bench.run(&Context::new(cli.global)),
-        command => start(Context::new(cli.global), command),
+        command => start(&Context::new(cli.global), &command),
     }
 }
 
@@ -114,10 +114,10 @@ fn stays_connected(command: &Command) -> bool {
     )
 }
 
-fn start(context: Context, command: Command) -> anyhow::Result<u8> {
-    let log = stays_connected(&command).then(logging::start_for_client);
+fn start(context: &Context, command: &Command) -> anyhow::Result<u8> {
+    let log = stays_connected(command).then(logging::start_for_client);
     let _log = log.transpose()?;
-    if keeps_state(&command) {
+    if keeps_state(command) {
         rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
     }
     quorate_server::install_crypto();
@@ -126,52 +126,7 @@ fn start(context: Context, command: Command) -> anyhow::Result<u8> {
         _ => tokio::runtime::Builder::new_multi_thread(),
     };
     let runtime = builder.enable_all().build()?;
-    let outcome = runtime.block_on(async move {
-        match command {
-            Command::Server(server) => server.run(&context).await,
-            Command::Dev(dev) => dev.run(&context).await,
-            Command::Demo(demo) => demo.run().await,
-            Command::DemoNode(node) => node.run(&context).await,
-            Command::DemoStoreNode(node) => node.run(&context).await,
-            Command::Status(status) => status.run(&context).await,
-            Command::Advise(advise) => advise.run(&context).await,
-            Command::Group(group) => group.run(&context).await,
-            Command::Node(node) => node.run(&context).await,
-            Command::Session(session) => session.run(&context).await,
-            Command::Access(access) => access.run(&context).await,
-            Command::Approvals(approvals) => approvals.run(&context).await,
-            Command::Op(op) => op.run(&context).await,
-            Command::Agent(agent) => agent.run(&context).await,
-            Command::Shards(shards) => shards.run(&context).await,
-            Command::Redis(redis) => redis.run(&context).await,
-            Command::Divergence(divergence) => divergence.run(&context).await,
-            Command::Overload(overload) => overload.run(&context).await,
-            Command::Audit(audit) => audit.run(&context).await,
-            Command::Proof(proof) => proof.run(&context).await,
-            Command::Kv(kv) => kv.run(&context).await,
-            Command::Lease(lease) => lease.run(&context).await,
-            Command::Import(import) => import.run(&context).await,
-            Command::Recover(recover) => recover.run(&context).await,
-            Command::Snapshot(snapshot) => snapshot.run(&context).await,
-            Command::Lock(lock) => lock.run(&context).await,
-            Command::Member(member) => member.run(&context).await,
-            Command::TransferLeader(transfer) => transfer.run(&context).await,
-            Command::AcceptLoss(accept) => accept.run(&context).await,
-            Command::Why(why) => why.run(&context).await,
-            Command::Contract(contract) => contract.run(&context).await,
-            Command::Contend(contend) => contend.run(&context).await,
-            Command::Exec(_)
-            | Command::Guard(_)
-            | Command::Step
-            | Command::Completion(_)
-            | Command::Man(_)
-            | Command::Version
-            | Command::Bench(_)
-            | Command::DemoCheck(_) => {
-                unreachable!("run() has handled commands without a runtime")
-            }
-        }
-    });
+    let outcome = runtime.block_on(commands::run(command, context));
     // Does not wait for blocking reads of standard input.
     runtime.shutdown_background();
     outcome
