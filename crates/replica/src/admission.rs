@@ -1,12 +1,15 @@
-//! The rules of admission: what a request costs, how long it may wait, and when waiting means
-//! overload (docs/guides/overload.md). The server does the waiting.
+//! The rules of admission: what a request costs, how long it may wait, when waiting means overload
+//! (docs/guides/overload.md), and what fits in memory. The server does the waiting and measuring.
 //!
 //! Each [`Class`] has a capacity of its own, and a fair queue in front of it. Every command of a
 //! client has a class. Keep-alives have none, and stay fast because little else is under way.
 
 mod growth;
+mod ledger;
+mod pressure;
 mod queue;
 mod turns;
+mod uses;
 
 use std::time::Duration;
 
@@ -14,7 +17,10 @@ use quorate_coord::{Command, NameCommand, OperationCommand, ShardCommand, State}
 use quorate_types::Time;
 
 pub use self::growth::Growth;
-pub use self::queue::{Cost, FairQueue, Flow, Ticket};
+pub use self::ledger::{ConnectionBudget, DECODED_COPIES, Held, Ledger, Work};
+pub use self::pressure::Pressure;
+pub use self::queue::{Cost, FairQueue, Flow, Source, Ticket};
+pub use self::uses::{BULK_ANSWER_BYTES, Budget, COUNTED_BYTES, SMALL_REQUEST_BYTES, Share, Use};
 
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// A wait of this length counts as overload, until none was as long for [`CALM_TIME`].
@@ -38,8 +44,8 @@ const BULK_TIME: Duration = Duration::from_millis(60);
 /// A small write costs as much as this many bytes.
 const WRITE_BYTES_MIN: u64 = 1 << 10;
 /// A write of this size is bulk.
-pub const BULK_BYTES: u64 = 16 << 10;
-/// So is one that visits this many keys or groups.
+const BULK_BYTES: u64 = 16 << 10;
+/// A write that visits this many keys or groups is bulk.
 const BULK_EFFORT: usize = 500;
 /// What each group or replica in a node's request costs, in the log and in memory.
 const ITEM_BYTES: u64 = 128;
@@ -286,7 +292,7 @@ mod tests {
             queue.push(
                 Flow {
                     user,
-                    address: None,
+                    source: Source::Server,
                 },
                 Cost::READ,
                 (),

@@ -13,7 +13,6 @@ mod heaviest;
 mod intake;
 mod lag;
 pub(crate) mod memory;
-mod pressure;
 pub(crate) mod read_ahead;
 mod registry;
 pub(crate) mod report;
@@ -34,7 +33,7 @@ use quorate_coord::State;
 use quorate_coord::kv::KvCaller;
 use quorate_replica::Refusal;
 use quorate_replica::admission::{
-    BULK_BYTES, Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost,
+    Class, Cost, FairQueue, Flow, RateBucket, Source, Strain, Ticket, Use, Work, WriteCost,
     next_bulk_window, next_write_window, wait_limit,
 };
 use quorate_types::Principal;
@@ -43,31 +42,22 @@ use tokio::sync::oneshot;
 use self::backlog::BACKLOG;
 use self::footprint::Footprints;
 use self::heaviest::Heaviest;
-pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
+pub(crate) use self::intake::Intake;
 use self::memory::Memory;
-use self::pressure::Pressure;
 use self::slow_streams::SlowStreams;
 use self::witness_log::WitnessLog;
 use crate::clock;
 use crate::metrics::Metrics;
 use crate::throttle::Throttle;
 
-/// Memory for the waiting requests of one class.
-const WAITING_BYTES_MAX: u64 = 256 << 20;
 /// A server that stays behind must not stop bulk writes.
 const LAG_PAUSE_MAX: Duration = Duration::from_millis(250);
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 const CATCH_UP_PAUSE_MIN: Duration = Duration::from_millis(100);
 const CATCH_UP_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// An answer of this size is bulk. It stays in memory until its client has read it.
-pub(crate) const BULK_ANSWER_BYTES: usize = 1 << 20;
 /// An answer of this size waits for admission, and is encoded on another thread. For smaller ones
 /// the hand-over would take longer than the encoding.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
-/// A smaller answer takes less memory than its call. It is counted only on a stream, where many can
-/// pile up.
-pub(crate) const COUNTED_BYTES: usize = 4 << 10;
-/// While memory is short, counted answers are refused once clients have this much left to read.
-const UNSENT_BYTES_MAX: usize = 16 << 20;
 
 pub(crate) static PROCESSORS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(1, |it| it.get()));
@@ -76,10 +66,30 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no holder of this lock panics")
 }
 
+/// The refusal of a call for lack of capacity or memory. Nothing was applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Overloaded {
+    pub(crate) retry_after_ms: u64,
+}
+
+impl Overloaded {
+    /// Retries are spread out, so that callers who were refused together do not return together.
+    fn for_at_least(pause: Duration) -> Self {
+        let retry_after_ms = pause.as_millis() as u64 + clock::random_u64().unwrap_or(0) % 400;
+        Self { retry_after_ms }
+    }
+}
+
+impl From<Overloaded> for Refusal {
+    fn from(Overloaded { retry_after_ms }: Overloaded) -> Self {
+        Self::Overloaded { retry_after_ms }
+    }
+}
+
 /// What admission knows about a call beside its content.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Origin {
-    pub(crate) address: Option<SocketAddr>,
+    pub(crate) source: Source,
     pub(crate) timeout: Option<Duration>,
     pub(crate) is_json: bool,
     /// Set in a retry of a change that may have been applied.
@@ -220,13 +230,9 @@ impl Drop for Waiting<'_> {
 
 pub(crate) struct Admission {
     shares: [Arc<Share>; Class::ALL.len()],
-    memory: Arc<Memory>,
+    pub(crate) memory: Arc<Memory>,
     pub(crate) footprints: Arc<Footprints>,
     pub(crate) slow_streams: Arc<SlowStreams>,
-    reserved_bytes: Arc<AtomicUsize>,
-    /// All connections' bytes in each [`Budget`].
-    intake_bytes: [AtomicUsize; Budget::COUNT],
-    renewal_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
     /// Long waits for the client port's pacer, which come before a call has a class.
     port_strain: Mutex<Strain>,
@@ -254,9 +260,6 @@ impl Admission {
             footprints: Footprints::new(Arc::clone(&memory), Arc::clone(&metrics)),
             slow_streams: Arc::default(),
             memory,
-            reserved_bytes: Arc::default(),
-            intake_bytes: Default::default(),
-            renewal_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
             port_strain: Mutex::default(),
             heaviest: Mutex::default(),
@@ -283,7 +286,7 @@ impl Admission {
     }
 
     /// Counts a client's request against its user's rate limit. The server's own have none.
-    pub(crate) fn check_rate(&self, state: &State, user: &str) -> Result<(), Refusal> {
+    pub(crate) fn check_rate(&self, state: &State, user: &str) -> Result<(), Overloaded> {
         let limits = &state.overload().rate_limits;
         let Some(&per_second) = limits.get(user).filter(|_| ORIGIN.try_get().is_ok()) else {
             return Ok(());
@@ -295,7 +298,7 @@ impl Admission {
         let bucket = buckets.entry(user.to_owned()).or_default();
         bucket.take(clock::now(), per_second).map_err(|wait| {
             self.metrics.refused_rate_limit.increment(1);
-            refusal(wait)
+            Overloaded::for_at_least(wait)
         })
     }
 
@@ -303,26 +306,17 @@ impl Admission {
     pub(crate) async fn admit_write(
         &self,
         user: &Principal,
-        WriteCost {
-            class,
-            cost,
-            growth,
-        }: WriteCost,
-    ) -> Result<Seat, Refusal> {
-        let is_large =
-            class == Class::BulkWrites || class == Class::VitalWrites && cost.units >= BULK_BYTES;
-        let check_room = || match self.memory.lacks_room(growth, is_large, cost.bytes) {
-            true => Err(self.refuse(class)),
-            false => Ok(()),
-        };
-        check_room()?;
+        write: WriteCost,
+    ) -> Result<Seat, Overloaded> {
+        let WriteCost { class, cost, .. } = write;
+        self.check(Use::Write(write))?;
         let seat = match self.shares[class as usize].try_seat(cost) {
             Some(seat) => seat,
             None => {
                 // Boxed, or the future of every write would be larger.
                 let seat = Box::pin(self.wait_for_seat(class, user, cost)).await?;
-                // Those ahead of it in the queue may have taken the room.
-                check_room().map(|()| seat)?
+                // Those ahead of it in the queue may have taken the memory.
+                self.check(Use::Write(write)).map(|()| seat)?
             }
         };
         let is_flood = || lock(&self.shares[class as usize].strain).is_overloaded(clock::now());
@@ -336,26 +330,29 @@ impl Admission {
         Ok(seat)
     }
 
-    /// Admits a write that releases a lock. Behind its own connection's backlog it could be refused,
-    /// and clients do not retry it. So it then waits in a queue of its host, named by port 0.
+    /// Admits a write that releases a lock. Behind its own connection's requests it could be
+    /// refused, and clients do not retry it. So it then waits in a queue of its own.
     pub(crate) async fn admit_release(
         &self,
         user: &Principal,
         cost: WriteCost,
-    ) -> Result<Seat, Refusal> {
+    ) -> Result<Seat, Overloaded> {
         let mut origin = ORIGIN.try_get().unwrap_or_default();
-        if self.shares[cost.class as usize]
-            .lock()
-            .has_waiters(user, origin.address)
+        if let Source::Connection(address) = origin.source
+            && (self.shares[cost.class as usize].lock()).has_waiters(user, origin.source)
         {
-            origin.address = origin.address.map(|it| SocketAddr::new(it.ip(), 0));
+            origin.source = Source::Releases(address.ip());
         }
         ORIGIN.scope(origin, self.admit_write(user, cost)).await
     }
 
     /// Waits until a range read or a list may run. Keep the seat until its answer is encoded.
     /// A read with a deadline also waits for the earlier answers on its connection.
-    pub(crate) async fn admit_read(&self, class: Class, user: &Principal) -> Result<Seat, Refusal> {
+    pub(crate) async fn admit_read(
+        &self,
+        class: Class,
+        user: &Principal,
+    ) -> Result<Seat, Overloaded> {
         let (origin, began) = (ORIGIN.try_get().unwrap_or_default(), Instant::now());
         let admit = || self.admit(class, user, Cost::READ);
         let Some((timeout, backlog)) = origin.timeout.zip(BACKLOG.try_get().ok()) else {
@@ -377,104 +374,28 @@ impl Admission {
     }
 
     /// Waits until a password may be hashed.
-    pub(crate) async fn admit_login(&self, user: &Principal) -> Result<Seat, Refusal> {
+    pub(crate) async fn admit_login(&self, user: &Principal) -> Result<Seat, Overloaded> {
         self.admit(Class::Logins, user, Cost::READ).await
     }
 
-    /// Refuses a read's answer while memory is short, if it is bulk or others wait unread.
-    pub(crate) fn check_answer(&self, bytes: usize) -> Result<(), Refusal> {
-        let is_short = || self.memory.pressure() >= Pressure::Short || bytes > self.room();
-        match bytes >= COUNTED_BYTES
-            && is_short()
-            && (bytes >= BULK_ANSWER_BYTES || self.has_backlog())
-        {
-            true => Err(self.refuse(Class::RangeReads)),
-            false => Ok(()),
-        }
+    /// Refuses a call if a use does not fit in memory.
+    pub(crate) fn check(&self, wanted: Use) -> Result<(), Overloaded> {
+        debug_assert!(wanted.reserved_bytes().is_none(), "call `reserve`");
+        self.reserve(wanted).map(drop)
     }
 
-    /// Like [`check_answer`](Self::check_answer), but sets a bulk answer's memory aside while it is
-    /// built, since several reads run at once.
-    pub(crate) fn reserve_answer(&self, bytes: usize) -> Result<Option<Counted>, Refusal> {
-        self.check_answer(bytes)?;
-        match bytes >= BULK_ANSWER_BYTES {
-            true => self.reserve(bytes),
-            false => Ok(None),
-        }
-    }
-
-    pub(crate) fn lacks_memory(&self) -> bool {
-        self.memory.pressure() >= Pressure::Exhausted
-    }
-
-    pub(crate) fn lacks_memory_for_connections(&self) -> bool {
-        let reserved = self.footprints.reserved_bytes();
-        self.lacks_memory() || self.memory.is_at_limit_with(reserved as u64)
-    }
-
-    pub(crate) fn is_at_limit(&self) -> bool {
-        self.memory.is_at_limit_with(0)
-    }
-
-    /// For a backup that begins: returns a check of whether it must end for lack of memory.
-    pub(crate) fn backup_check(self: Arc<Self>) -> impl Fn() -> bool {
-        let began = self.memory.pressure();
-        move || self.memory.pressure().ends_backup(began)
-    }
-
-    /// Whether clients have much left to read.
-    pub(crate) fn has_backlog(&self) -> bool {
-        self.memory.unsent() >= UNSENT_BYTES_MAX
-    }
-
-    /// Refuses to begin or continue a watch: a heavy caller's while memory is short, and anybody's
-    /// as the last resort.
-    pub(crate) fn check_stream(&self, is_heavy: bool) -> Result<(), Refusal> {
-        let threshold = match is_heavy {
-            true => Pressure::Short,
-            false => Pressure::Exhausted,
-        };
-        match self.memory.pressure() < threshold {
-            true => Ok(()),
-            false => Err(self.refuse(Class::CatchUps)),
-        }
-    }
-
-    /// Counts an answer as unread by its client.
-    pub(crate) fn unsent(&self, bytes: usize) -> Counted {
-        Counted::add(&self.memory.unsent, bytes)
-    }
-
-    /// The memory that one answer may take.
-    pub(crate) fn room(&self) -> usize {
-        self.memory.room_before(Pressure::Critical)
-    }
-
-    /// The memory that applying one write may take, which every server has to do.
-    pub(crate) fn write_room(&self) -> usize {
-        self.room().min(self.memory.peer_room())
-    }
-
-    /// Sets memory aside for a request, unless others have taken it. Together they may not make
-    /// memory short, or a flood of them would have others' writes refused.
-    pub(crate) fn reserve(&self, bytes: usize) -> Result<Option<Counted>, Refusal> {
-        if bytes < 2 * COUNTED_BYTES {
-            return Ok(None);
-        }
-        let reserved = Counted::add(&self.reserved_bytes, bytes);
-        let total = self.reserved_bytes.load(Ordering::Relaxed);
-        let others = total - bytes + self.memory.unsent();
-        let is_alone = others < UNSENT_BYTES_MAX && bytes <= self.room().max(BULK_ANSWER_BYTES);
-        match is_alone || total <= self.memory.room_before(Pressure::Short) {
-            true => Ok(Some(reserved)),
-            false => Err(self.refuse(Class::RangeReads)),
-        }
+    /// Like [`check`](Self::check), for a use that sets memory aside until the result is dropped.
+    pub(crate) fn reserve(&self, wanted: Use) -> Result<Option<Counted>, Overloaded> {
+        (self.memory.reserve(wanted)).map_err(|refused| match refused.class() {
+            Some(class) => self.refuse(class),
+            None => Overloaded::for_at_least(RETRY_PAUSE_MIN),
+        })
     }
 
     /// Whether this caller's connection has streams that wait for a turn to catch up.
-    fn waits_to_catch_up(&self, user: &Principal, address: Option<SocketAddr>) -> bool {
+    fn waits_to_catch_up(&self, user: &Principal, source: Source) -> bool {
         let queue = self.shares[Class::CatchUps as usize].lock();
-        queue.has_waiters(user, address)
+        queue.has_waiters(user, source)
     }
 
     /// Waits until a stream may catch up. It cannot be refused, so it lines up again after a pause.
@@ -490,13 +411,13 @@ impl Admission {
         }
     }
 
-    fn refuse(&self, class: Class) -> Refusal {
+    fn refuse(&self, class: Class) -> Overloaded {
         lock(&self.shares[class as usize].strain).note(clock::now(), None);
         self.metrics.refused_overloaded.increment(1);
-        refusal(Duration::from_millis(100))
+        Overloaded::for_at_least(RETRY_PAUSE_MIN)
     }
 
-    async fn admit(&self, class: Class, user: &Principal, cost: Cost) -> Result<Seat, Refusal> {
+    async fn admit(&self, class: Class, user: &Principal, cost: Cost) -> Result<Seat, Overloaded> {
         match self.shares[class as usize].try_seat(cost) {
             Some(seat) => Ok(seat),
             None => self.wait_for_seat(class, user, cost).await,
@@ -508,17 +429,17 @@ impl Admission {
         class: Class,
         user: &Principal,
         cost: Cost,
-    ) -> Result<Seat, Refusal> {
+    ) -> Result<Seat, Overloaded> {
         let share = &self.shares[class as usize];
         let Origin {
-            address, timeout, ..
+            source, timeout, ..
         } = ORIGIN.try_get().unwrap_or_default();
+        let bytes_max = self.memory.ledger().room(Work::Waiting) as u64;
         let mut waiting = {
             let mut queue = share.lock();
             let (user, (waker, admitted)) = (user.clone(), oneshot::channel());
-            let ticket = queue.push(Flow { user, address }, cost, waker);
+            let ticket = queue.push(Flow { user, source }, cost, waker);
             // Dropping a waker refuses its request.
-            let bytes_max = WAITING_BYTES_MAX.min(self.memory.limit().unwrap_or(u64::MAX) / 16);
             while queue.shed(bytes_max).is_some() {}
             share.dispatch(&mut queue);
             Waiting {
@@ -565,9 +486,14 @@ impl Admission {
             return None;
         }
         let mut parts = vec![format!("{} wait or are refused", classes.join(" and "))];
-        parts.extend(self.memory.shortage());
-        for (Flow { user, address }, requests) in heaviest {
-            let at = address.map_or_else(String::new, |it| format!(" at {it}"));
+        parts.extend(self.memory.ledger().shortage());
+        for (Flow { user, source }, requests) in heaviest {
+            let at = match source {
+                Source::Server => String::new(),
+                // They come from any of its ports.
+                Source::Releases(host) => format!(" at {}", SocketAddr::new(host, 0)),
+                Source::Connection(address) => format!(" at {address}"),
+            };
             parts.push(format!("{requests} of {:?}{at}", user.as_str()));
         }
         if is_port_strained && let Some((host, calls)) = self.footprints.heaviest_host() {
@@ -577,16 +503,10 @@ impl Admission {
     }
 }
 
-/// Retries are spread out, so that callers who were refused together do not return together.
-fn refusal(least: Duration) -> Refusal {
-    let retry_after_ms = least.as_millis() as u64 + clock::random_u64().unwrap_or(0) % 400;
-    Refusal::Overloaded { retry_after_ms }
-}
-
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use quorate_replica::admission::Growth;
+    use quorate_replica::admission::{BULK_ANSWER_BYTES, Budget, COUNTED_BYTES, Growth};
 
     use super::*;
 
@@ -638,7 +558,7 @@ mod tests {
         );
         assert!(matches!(
             hurried.await,
-            Err(Refusal::Overloaded {
+            Err(Overloaded {
                 retry_after_ms: 100..500
             })
         ));
@@ -701,7 +621,7 @@ mod tests {
             growth: Growth::None,
         };
         let origin = Origin {
-            address: "127.0.0.1:7".parse().ok(),
+            source: Source::Connection("127.0.0.1:7".parse().unwrap()),
             ..Origin::default()
         };
         let admitted = AtomicUsize::new(0);
@@ -722,58 +642,64 @@ mod tests {
     #[test]
     fn unread_answers_stop_further_large_ones_while_memory_is_short() {
         let (admission, _) = start();
-        let unread = admission.unsent(UNSENT_BYTES_MAX);
-        assert!(admission.check_answer(LARGE_BYTES).is_ok());
+        let unread = admission.memory.count_unsent(16 << 20);
+        assert!(admission.check(Use::Answer(LARGE_BYTES)).is_ok());
         admission.memory.note(750 << 20);
-        assert!(admission.check_answer(COUNTED_BYTES).is_err());
-        assert!(admission.reserve(LARGE_BYTES).is_err());
-        assert!(admission.check_answer(COUNTED_BYTES - 1).is_ok());
+        assert!(admission.check(Use::Answer(COUNTED_BYTES)).is_err());
+        assert!(admission.reserve(Use::Reservation(LARGE_BYTES)).is_err());
+        assert!(admission.check(Use::Answer(COUNTED_BYTES - 1)).is_ok());
         drop(unread);
-        assert!(admission.check_answer(LARGE_BYTES).is_ok());
+        assert!(admission.check(Use::Answer(LARGE_BYTES)).is_ok());
     }
 
     #[test]
     fn answers_count_as_used_before_the_next_reading_shows_them() {
         let (admission, _) = start();
         admission.memory.note(500 << 20);
-        let _unread = admission.unsent(200 << 20);
-        assert!(admission.check_answer(COUNTED_BYTES).is_err());
+        let _unread = admission.memory.count_unsent(200 << 20);
+        assert!(admission.check(Use::Answer(COUNTED_BYTES)).is_err());
         admission.memory.note(600 << 20);
-        assert!(admission.check_answer(COUNTED_BYTES).is_ok());
+        assert!(admission.check(Use::Answer(COUNTED_BYTES)).is_ok());
     }
 
     #[test]
     fn answers_that_are_being_built_share_the_memory_that_is_left() {
         let (admission, _) = start();
         admission.memory.note(500 << 20);
-        let first = admission.reserve(200 << 20).unwrap();
-        assert!(admission.reserve(200 << 20).is_err() && admission.reserve(1_000).is_ok());
+        let first = admission.reserve(Use::Reservation(200 << 20)).unwrap();
+        assert!(
+            admission.reserve(Use::Reservation(200 << 20)).is_err()
+                && admission.reserve(Use::Reservation(1_000)).is_ok()
+        );
         drop(first);
-        assert!(admission.reserve(200 << 20).is_ok() && admission.check_answer(400 << 20).is_err());
+        assert!(
+            admission.reserve(Use::Reservation(200 << 20)).is_ok()
+                && admission.check(Use::Answer(400 << 20)).is_err()
+        );
     }
 
     #[test]
     fn silent_connections_fill_the_port_before_their_buffers_could_fill_the_memory() {
         let (admission, _) = start();
         admission.memory.note(600 << 20);
-        let reserve = || admission.footprints.reserve_buffers();
-        let accept = || (!admission.lacks_memory_for_connections()).then(reserve);
+        let reserve = || admission.memory.count_new_connection();
+        let accept = || admission.memory.allows(Use::Connection).then(reserve);
         // 352.3 MiB are free below 93 %, and each counts 60 KiB.
         let mut silent = Vec::from_iter(std::iter::from_fn(accept).take(16_384));
         assert_eq!(silent.len(), 6_013);
         silent.pop();
-        assert!(accept().is_some() && !admission.lacks_memory());
+        assert!(accept().is_some() && admission.memory.allows(Use::Stream));
     }
 
     #[test]
     fn a_write_must_fit_into_the_fullest_server() {
         let (admission, _) = start();
         admission.memory.note(100 << 20);
-        for (peer_mib, room_mib) in [(100, 511), (700, 286), (900, 102), (950, 0)] {
+        for (peer_mib, room_mib) in [(100, 511), (700, 286), (900, 102), (950, 1)] {
             let peer = Memory::with_limit(Some(1 << 30));
             peer.note(peer_mib << 20);
             admission.memory.note_report(peer.report());
-            assert_eq!(admission.write_room() >> 20, room_mib);
+            assert_eq!(admission.memory.ledger().room(Work::Write) >> 20, room_mib);
             assert!(peer_mib + room_mib as u64 <= 1 << 10);
         }
     }
@@ -810,10 +736,14 @@ mod tests {
         {
             admission.memory.note(used_mib << 20);
             assert_eq!(passes(Class::BulkWrites, Growth::Data), bulk);
-            assert_eq!(admission.check_answer(BULK_ANSWER_BYTES).is_ok(), bulk);
+            assert_eq!(
+                admission.check(Use::Answer(BULK_ANSWER_BYTES)).is_ok(),
+                bulk
+            );
             assert_eq!(passes(Class::Writes, Growth::Data), small);
             assert!(
-                passes(Class::BulkWrites, Growth::None) && admission.check_answer(1_000).is_ok()
+                passes(Class::BulkWrites, Growth::None)
+                    && admission.check(Use::Answer(1_000)).is_ok()
             );
         }
         admission.memory.note(0);
@@ -824,7 +754,7 @@ mod tests {
             admission.memory.note_report(peer.report());
             assert_eq!(passes(Class::BulkWrites, Growth::Data), bulk);
             assert_eq!(passes(Class::Writes, Growth::Data), small);
-            assert!(admission.check_answer(BULK_ANSWER_BYTES).is_ok());
+            assert!(admission.check(Use::Answer(BULK_ANSWER_BYTES)).is_ok());
         }
         // A peer is full. That alone must not leave the groups without leaders.
         for (used_mib, passed) in [(700, true), (850, false)] {

@@ -57,9 +57,7 @@ pub(crate) use auth::draw_token_key;
 pub(crate) use caller::{Caller, catch_up, shows_token, user_of_token};
 pub(crate) use compaction::COUNT_INTERVAL;
 pub(crate) use compaction::compact_forever;
-pub(crate) use errors::{
-    behind, not_served, of_auth as refused_by_auth, of_refusal, of_refused_stream,
-};
+pub(crate) use errors::{behind, not_served, of_auth as refused_by_auth};
 pub(crate) use gate::Gate;
 pub use gateway::json_paths;
 pub(crate) use group_history::trim_group_history_forever;
@@ -185,7 +183,7 @@ impl Etcd {
         );
         let (outcome, index) = match self.api.calls.call(proposal).await {
             Answer::Applied { outcome, index } => (outcome, index),
-            Answer::Refused(refusal) => return Err(of_refusal(refusal)),
+            Answer::Refused(refusal) => return Err(errors::of_refusal(refusal)),
             Answer::Unknown => return Err(errors::timed_out()),
             other => unreachable!("a proposal was answered with {other:?}"),
         };
@@ -234,7 +232,7 @@ impl Etcd {
     pub(crate) async fn read_index(&self) -> Result<LogIndex, Status> {
         match self.api.calls.call(Call::Read).await {
             Answer::ReadAt { index } => Ok(index),
-            Answer::Refused(refusal) => Err(of_refusal(refusal)),
+            Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
             Answer::Unknown => Err(errors::timed_out()),
             other => unreachable!("a read was answered with {other:?}"),
         }
@@ -243,14 +241,6 @@ impl Etcd {
     /// The newest revision, for answers that concern no version in particular.
     pub(crate) fn revision_now(&self) -> u64 {
         self.api.publisher.version().state.kv().revision()
-    }
-}
-
-/// A refusal as a whole response. Clients of the native API understand it too.
-pub(crate) fn refusal_response(status: Status, is_grpc: bool) -> axum::response::Response {
-    match is_grpc {
-        true => status.into_http(),
-        false => gateway::error(&status),
     }
 }
 

@@ -11,6 +11,7 @@ pub(crate) mod limits;
 pub(crate) mod meter;
 pub(crate) mod pacer;
 mod record;
+pub(crate) mod refusal;
 mod request_size;
 mod send_away;
 mod slots;
@@ -32,6 +33,7 @@ use axum::{Extension, Json, Router};
 use futures_util::FutureExt;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
+use quorate_replica::admission::{Source, Use};
 use quorate_types::{Action, GroupName, Principal};
 use quorate_wire::PolledLast;
 use quorate_wire::api::{ApiError, Phase};
@@ -108,7 +110,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
         let origin = Origin {
-            address: Some(self.connection.address),
+            source: Source::Connection(self.connection.address),
             timeout: timeout_of(request.headers()),
             is_json: !access::is_grpc(request.headers()),
             retry_age_ms: (request.headers().get(&headers::RETRY_AGE))
@@ -125,10 +127,11 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         let is_stream = kind::streams_requests(request.uri().path());
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
-            // Other requests count inflated for as long as their call lasts.
+            // Thousands of a stream's messages can pass the check on arrival while they are
+            // compressed. Other requests count inflated for as long as their call lasts.
             let admission = is_stream.then(|| Arc::clone(&routes.admission));
             let check_inflated = move |bytes| match &admission {
-                Some(admission) => admission.check_inflated(bytes),
+                Some(admission) => admission.check(Use::Decoding(bytes)),
                 None => Ok(()),
             };
             let request = match gzip::is_used(request.headers()) {
@@ -142,8 +145,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 }
             })
         };
-        // A connection takes memory too.
-        if kind.is_vital() && !self.routes.admission.is_at_limit() {
+        if kind.is_vital() && self.routes.admission.memory.allows(Use::VitalConnection) {
             self.slot.protect();
         }
         // Probes, polls and the console would drown the calls that people look for.
@@ -255,7 +257,7 @@ async fn accept_forever(
                 continue;
             }
         };
-        if slots.is_full(routes.admission.lacks_memory_for_connections()) {
+        if slots.is_full(!routes.admission.memory.allows(Use::Connection)) {
             full_at.store(Some(Arc::new(Instant::now())));
             if full.allows() {
                 tracing::warn!(
@@ -313,7 +315,7 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
-    let reserved = routes.admission.footprints.reserve_buffers();
+    let reserved = routes.admission.memory.count_new_connection();
     let service = |principal| Service {
         principal,
         connection,

@@ -10,7 +10,9 @@ use std::time::Duration;
 use fastrand::Rng;
 use quorate_coord::kv::{KvOp, Put};
 use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, RequestKey, State};
-use quorate_replica::admission::{Class, FairQueue, Flow, Strain, Ticket, WriteCost, wait_limit};
+use quorate_replica::admission::{
+    Class, FairQueue, Flow, Source, Strain, Ticket, WriteCost, wait_limit,
+};
 use quorate_types::{
     ClusterMode, ClusterTime, ContractVersion, GroupName, Principal, ReplicaId, Revision,
     SessionId, SessionKey, Term, Time, TraceId, WallTime,
@@ -188,7 +190,7 @@ impl World {
         );
         let flow = Flow {
             user: Principal::new("sim").expect("a valid name"),
-            address: Some(([127, 0, 0, 1], self.callers.len() as u16).into()),
+            source: Source::Connection(([127, 0, 0, 1], self.callers.len() as u16).into()),
         };
         let servers = self.random.usize(1..=SERVERS);
         for at in 0..count {

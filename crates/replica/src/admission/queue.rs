@@ -3,7 +3,7 @@
 //! Users take turns, and a user's connections take its turns.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use quorate_types::Principal;
 
@@ -17,8 +17,20 @@ const CHARGE_MAX: u64 = 64 << 10;
 pub struct Flow {
     /// The user.
     pub user: Principal,
-    /// The client's address; `None` for the server's own calls.
-    pub address: Option<SocketAddr>,
+    /// Which of the user's queues the request waits in.
+    pub source: Source,
+}
+
+/// Where a user's request comes from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Source {
+    /// The server itself.
+    #[default]
+    Server,
+    /// A host's releases of locks, which pass the other requests of their connections.
+    Releases(IpAddr),
+    /// A client's connection.
+    Connection(SocketAddr),
 }
 
 /// A place in the queue: the order of arrival.
@@ -49,22 +61,17 @@ struct Backlog {
 /// One user's waiters, by connection.
 #[derive(Debug, Default)]
 struct User {
-    backlogs: BTreeMap<Option<SocketAddr>, Backlog>,
-    turns: Turns<Option<SocketAddr>>,
+    backlogs: BTreeMap<Source, Backlog>,
+    turns: Turns<Source>,
     /// Each backlog's bytes, and its newest request.
     by_size: BTreeSet<(u64, Ticket)>,
     bytes: u64,
 }
 
 impl User {
-    fn edit(
-        &mut self,
-        address: Option<SocketAddr>,
-        was_served: bool,
-        edit: impl FnOnce(&mut Backlog),
-    ) {
+    fn edit(&mut self, source: Source, was_served: bool, edit: impl FnOnce(&mut Backlog)) {
         let size_of = |it: &Backlog| Some((it.bytes, it.requests.last()?.ticket));
-        let backlog = self.backlogs.entry(address).or_default();
+        let backlog = self.backlogs.entry(source).or_default();
         if let Some(size) = size_of(backlog) {
             self.by_size.remove(&size);
         }
@@ -73,9 +80,9 @@ impl User {
         self.bytes += backlog.bytes;
         self.by_size.extend(size_of(backlog));
         self.turns
-            .set(address, backlog.requests.first().copied(), was_served);
+            .set(source, backlog.requests.first().copied(), was_served);
         if backlog.requests.is_empty() {
-            self.backlogs.remove(&address);
+            self.backlogs.remove(&source);
         }
     }
 }
@@ -131,8 +138,8 @@ impl<T> FairQueue<T> {
 
     /// Whether requests of this user's connection wait.
     #[must_use]
-    pub fn has_waiters(&self, user: &Principal, address: Option<SocketAddr>) -> bool {
-        (self.users.get(user)).is_some_and(|it| it.backlogs.contains_key(&address))
+    pub fn has_waiters(&self, user: &Principal, source: Source) -> bool {
+        (self.users.get(user)).is_some_and(|it| it.backlogs.contains_key(&source))
     }
 
     /// Frees what an admitted request took.
@@ -142,7 +149,7 @@ impl<T> FairQueue<T> {
 
     fn edit(&mut self, flow: Flow, was_served: bool, edit: impl FnOnce(&mut Backlog)) {
         let user = self.users.entry(flow.user.clone()).or_default();
-        user.edit(flow.address, was_served, edit);
+        user.edit(flow.source, was_served, edit);
         let next = user.turns.first();
         if next.is_none() {
             self.users.remove(&flow.user);
@@ -205,9 +212,9 @@ impl<T> FairQueue<T> {
     /// Each flow that waits, with the number of its requests.
     pub fn backlogs(&self) -> impl Iterator<Item = (Flow, usize)> {
         self.users.iter().flat_map(|(user, flows)| {
-            flows.backlogs.iter().map(|(&address, backlog)| {
+            flows.backlogs.iter().map(|(&source, backlog)| {
                 let user = user.clone();
-                (Flow { user, address }, backlog.requests.len())
+                (Flow { user, source }, backlog.requests.len())
             })
         })
     }
@@ -222,7 +229,7 @@ mod tests {
     fn flow(user: &str, port: u16) -> Flow {
         Flow {
             user: Principal::new(user).unwrap(),
-            address: Some(([127, 0, 0, 1], port).into()),
+            source: Source::Connection(([127, 0, 0, 1], port).into()),
         }
     }
 

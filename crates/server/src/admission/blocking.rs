@@ -3,13 +3,12 @@
 
 use std::sync::Arc;
 
-use quorate_replica::Refusal;
 use quorate_replica::admission::Class;
 use quorate_types::Principal;
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Admission, ORIGIN, Origin};
+use super::{Admission, ORIGIN, Origin, Overloaded};
 
 /// Runs a long read on a blocking thread, once it is admitted as a range read.
 pub(crate) async fn read_aside<T: Send + 'static>(
@@ -17,7 +16,7 @@ pub(crate) async fn read_aside<T: Send + 'static>(
     user: Principal,
     origin: Origin,
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Refusal> {
+) -> Result<T, Overloaded> {
     let seat = ORIGIN.scope(origin, async move {
         admission.admit_read(Class::RangeReads, &user).await
     });

@@ -3,6 +3,8 @@
 
 use std::cmp::Reverse;
 
+use quorate_replica::admission::ConnectionBudget;
+
 /// The allowance for a connection's ordinary buffers.
 const CONNECTION_BYTES: usize = 128 << 10;
 /// HTTP/2's state for one open call. A larger allowance would let idle streams hide a flood.
@@ -27,16 +29,6 @@ impl Usage {
         (self.bytes)
             .saturating_sub(CONNECTION_BYTES + self.calls * CALL_BYTES + self.admitted_bytes)
     }
-}
-
-/// What all connections may hold together.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct ConnectionBudget {
-    pub(super) excess_bytes: usize,
-    /// The part of that excess which connections without a vital stream may have.
-    pub(super) plain_excess_bytes: usize,
-    pub(super) stale_bytes: usize,
-    pub(super) total_bytes: usize,
 }
 
 /// The indexes of the connections to close, so that the rest fit the budget.

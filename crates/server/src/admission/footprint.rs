@@ -10,21 +10,20 @@ use std::time::Instant;
 
 use futures_util::future::Either;
 use quorate_heap::Account;
+use quorate_replica::admission::Budget;
 use tokio_util::sync::CancellationToken;
 
+use super::Counted;
 use super::eviction::{Usage, victims};
 use super::memory::Memory;
 use super::registry::{Registration, Registry};
 use super::slow_streams::LAG_MAX;
 use super::unread::Unread;
-use super::{Budget, Counted};
 use crate::metrics::{Metrics, resident_bytes};
 use crate::throttle::Throttle;
 
 /// Memory is checked whenever buffers have grown by this much, since a flood delays timers.
 const CHECK_BYTES: usize = 4 << 20;
-/// What a connection takes once it is in use.
-const BUFFER_BYTES: usize = 60 << 10;
 
 tokio::task_local! {
     static CURRENT: Arc<Footprint>;
@@ -35,7 +34,6 @@ pub(crate) struct Footprints {
     memory: Arc<Memory>,
     open: Registry<Footprint>,
     unchecked_bytes: AtomicUsize,
-    reserved_bytes: Arc<AtomicUsize>,
     metrics: Arc<Metrics>,
     warnings: Throttle,
 }
@@ -46,7 +44,6 @@ impl Footprints {
             memory,
             open: Registry::default(),
             unchecked_bytes: AtomicUsize::new(0),
-            reserved_bytes: Arc::default(),
             metrics,
             warnings: Throttle::default(),
         })
@@ -64,16 +61,6 @@ impl Footprints {
             intake_bytes: Default::default(),
             evicted: CancellationToken::new(),
         })
-    }
-
-    /// Sets memory aside for a connection that has yet to allocate its buffers. Thousands of silent
-    /// ones can begin at once, faster than any could be closed.
-    pub(crate) fn reserve_buffers(&self) -> Counted {
-        Counted::add(&self.reserved_bytes, BUFFER_BYTES)
-    }
-
-    pub(super) fn reserved_bytes(&self) -> usize {
-        self.reserved_bytes.load(Relaxed)
     }
 
     pub(super) fn update_metric(&self) {
@@ -95,7 +82,7 @@ impl Footprints {
     /// Reads the process's memory use, and closes the connections that hold too much of it.
     pub(super) fn check_memory(&self) {
         self.memory.note(resident_bytes().unwrap_or(0));
-        let Some(budget) = self.memory.connection_budget() else {
+        let Some(budget) = self.memory.ledger().connection_budget() else {
             return;
         };
         let (mut open, now) = (self.open.list(), Instant::now());

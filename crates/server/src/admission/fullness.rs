@@ -2,70 +2,69 @@
 //! widely, for example after one has restarted.
 //!
 //! The byte that answers a peer's liveness question carries it. Followers rarely ask each other, so
-//! a server also passes on what it has heard first-hand. Older releases send 0, and ignore the byte.
+//! a server also passes on what it has heard first-hand. Older releases send 0, and ignore it.
 
-use std::sync::Mutex;
+use std::cell::LazyCell;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use super::lock;
-use super::pressure::Pressure;
+use quorate_replica::admission::Pressure;
 
 /// Reports are repeated with the heartbeats, so an older one is from a server that is away.
 const VALID_FOR: Duration = Duration::from_secs(2);
 /// The bits of one report in the byte. The sender's own are the lowest.
 const BITS: u8 = 2;
-/// A report is an index into this list. A server reports the highest level that it has reached.
-const REPORTED: [Pressure; 1 << BITS] = [
-    Pressure::None,
-    Pressure::Half,
-    Pressure::Tight,
-    Pressure::Full,
-];
 
-/// When each level was last reported.
+/// Times are stored as nanoseconds since this one, so that reading them takes no lock.
+static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+fn nanos(time: Instant) -> u64 {
+    time.saturating_duration_since(*EPOCH).as_nanos() as u64
+}
+
+/// Until when the last report of each level is valid; 0 if there was none.
 #[derive(Debug, Default)]
-struct Heard([Option<Instant>; 1 << BITS]);
+struct Heard([AtomicU64; 1 << BITS]);
 
 impl Heard {
-    fn note(&mut self, bits: u8, now: Instant) {
-        self.0[usize::from(bits % (1 << BITS))] = Some(now);
+    fn note(&self, bits: u8, now: Instant) {
+        self.0[usize::from(bits % (1 << BITS))].store(nanos(now + VALID_FOR), Relaxed);
     }
 
     /// The bits of the highest report that is still valid.
-    fn highest(&self, now: Instant) -> usize {
-        let is_valid = |at: &Option<Instant>| at.is_some_and(|at| now < at + VALID_FOR);
-        self.0.iter().rposition(is_valid).unwrap_or(0)
+    fn highest(&self, now: &impl Fn() -> u64) -> usize {
+        let is_valid =
+            |bits: &usize| matches!(self.0[*bits].load(Relaxed), end @ 1.. if now() < end);
+        (1..self.0.len()).rfind(is_valid).unwrap_or(0)
     }
 }
 
 /// What the other servers have reported.
 #[derive(Debug, Default)]
 pub(super) struct PeerFullness {
-    first_hand: Mutex<Heard>,
-    relayed: Mutex<Heard>,
+    first_hand: Heard,
+    relayed: Heard,
 }
 
 impl PeerFullness {
     pub(super) fn encode(&self, own: Pressure, now: Instant) -> u8 {
-        let own = REPORTED.iter().rposition(|it| *it <= own).unwrap_or(0);
-        own as u8 | (lock(&self.first_hand).highest(now) as u8) << BITS
+        (own.report() | self.first_hand.highest(&|| nanos(now)) << BITS) as u8
     }
 
     pub(super) fn note(&self, byte: u8, now: Instant) {
-        lock(&self.first_hand).note(byte, now);
-        lock(&self.relayed).note(byte >> BITS, now);
+        self.first_hand.note(byte, now);
+        self.relayed.note(byte >> BITS, now);
     }
 
-    pub(super) fn highest(&self, now: Instant) -> Pressure {
-        let first_hand = lock(&self.first_hand).highest(now);
-        REPORTED[first_hand.max(lock(&self.relayed).highest(now))]
-    }
-
-    /// The percentage of its limit that the fullest peer is sure to have left.
-    pub(super) fn free_percent(&self, now: Instant) -> u64 {
-        let highest = self.highest(now);
-        let next = REPORTED.into_iter().find(|it| *it > highest);
-        next.map_or(0, |it| 100 - it.percent())
+    /// Reads the clock only if a peer has ever reported any pressure.
+    pub(super) fn highest(&self, clock: impl FnOnce() -> Instant) -> Pressure {
+        let time = LazyCell::new(|| nanos(clock()));
+        let now = || *time;
+        Pressure::REPORTED[self
+            .first_hand
+            .highest(&now)
+            .max(self.relayed.highest(&now))]
     }
 }
 
@@ -81,7 +80,7 @@ mod tests {
         let seen = [(); 4].map(|()| {
             other.note(leader.encode(Pressure::None, now), now);
             leader.note(other.encode(Pressure::None, now), now);
-            let is_full = other.highest(now) == Pressure::Full;
+            let is_full = other.highest(|| now) == Pressure::Full;
             now += VALID_FOR / 2;
             is_full
         });

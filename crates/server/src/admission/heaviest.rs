@@ -49,7 +49,7 @@ mod tests {
     fn callers_are_named_for_five_seconds_after_their_queues_emptied() {
         let flow = |user| Flow {
             user: Principal::new(user).unwrap(),
-            address: None,
+            source: Default::default(),
         };
         let (mut heaviest, began) = (Heaviest::default(), Instant::now());
         let backlogs = [(flow("a"), 3), (flow("b"), 2), (flow("b"), 2)];

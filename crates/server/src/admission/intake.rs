@@ -1,86 +1,11 @@
 //! Counts the memory of each call against a budget, until its answer has been sent.
-//!
-//! A connection may hold as much as all leave free (Choudhury and Hahne's dynamic threshold). So
-//! one gets half of the budget, many get equal parts, and a smaller caller always finds room.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use quorate_replica::Refusal;
-use quorate_replica::admission::Class;
+use quorate_replica::admission::{Budget, Share, Use};
 
-use super::{Admission, Counted};
-
-/// How many times its size a native request can take once it is decoded: a label of a few bytes
-/// becomes two strings in a map.
-pub(crate) const DECODED_COPIES: u64 = 12;
-/// A request below this size counts as part of its call.
-pub(crate) const SMALL_BYTES: usize = 2 << 10;
-/// A connection may hold this much even if the budget has shrunk below what others hold.
-const ASSURED_BYTES: usize = 32 << 10;
-/// While memory is exhausted, [`ASSURED_BYTES`] applies only to calls up to this size.
-const SMALL_CALL_BYTES: usize = 12 << 10;
-/// The assurance for open streams, of which an ordinary client has several.
-const ASSURED_STREAM_BYTES: usize = 128 << 10;
-/// What a keep-alive takes until it is answered.
-const RENEWAL_BYTES: usize = 1 << 10;
-
-impl Admission {
-    /// Whether a connection that holds `own_bytes` of a budget holds no more than is still free.
-    pub(super) fn is_within_share(&self, budget: Budget, own_bytes: usize) -> bool {
-        let bytes_max = match budget {
-            Budget::VitalStreams if self.is_at_limit() => 0,
-            Budget::VitalStreams => self.memory.stream_budget(),
-            _ => self.memory.request_budget(),
-        };
-        own_bytes + self.intake_bytes[budget as usize].load(Relaxed) <= bytes_max
-    }
-
-    fn can_decode(&self, bytes: usize) -> bool {
-        !(self.memory).is_at_limit_with(bytes as u64 * (1 + DECODED_COPIES))
-    }
-
-    /// Checks a stream's message again after decompression. Thousands can pass the check on arrival
-    /// together, since they take little memory while they are compressed.
-    pub(crate) fn check_inflated(&self, bytes: usize) -> Result<(), Refusal> {
-        match bytes < SMALL_BYTES || self.can_decode(bytes) {
-            true => Ok(()),
-            false => Err(self.refuse(Class::BulkWrites)),
-        }
-    }
-
-    /// Reserves memory for one keep-alive from the budget that all streams share. `None` if full.
-    pub(crate) fn try_renewal(&self) -> Option<Counted> {
-        let counted = Counted::add(&self.renewal_bytes, RENEWAL_BYTES);
-        (self.renewal_bytes.load(Relaxed) <= self.memory.stream_budget() / 4).then_some(counted)
-    }
-}
-
-/// The kinds of calls that cannot take each other's memory.
-#[derive(Clone, Copy)]
-pub(crate) enum Budget {
-    /// Open streams of sessions and keep-alives, which a client can leak.
-    VitalStreams,
-    VitalRequests,
-    /// Open watches and other streams of answers. They all grow at once when events arrive, so
-    /// their number must be bounded before memory is short.
-    Streams,
-    /// Small pieces that streams have [read ahead](super::read_ahead).
-    Pieces,
-    /// The events of large revisions, which are read whole.
-    LargeRevisions,
-    /// The keys that large streamed ranges have yet to send.
-    KeyLists,
-    /// Calls that wait for a lock, and may do so for hours.
-    Waiters,
-    /// Calls that may release a lock.
-    Releases,
-    Other,
-}
-
-impl Budget {
-    pub(super) const COUNT: usize = Self::Other as usize + 1;
-}
+use super::{Admission, Overloaded};
 
 /// What one request holds, until this is dropped.
 pub(crate) struct Intake {
@@ -105,7 +30,7 @@ impl Intake {
     }
 
     fn total_bytes(&self) -> &AtomicUsize {
-        &self.admission.intake_bytes[self.budget as usize]
+        self.admission.memory.total_of(self.budget)
     }
 
     /// Counts more bytes, whether or not they fit.
@@ -116,46 +41,35 @@ impl Intake {
     }
 
     /// Drop the intake after a refusal.
-    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Refusal> {
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Overloaded> {
         let more = bytes.saturating_sub(self.bytes);
+        if more == 0 {
+            return Ok(());
+        }
         self.add(more);
-        let own = self.connection_bytes.load(Relaxed);
-        let assured_bytes = match self.budget {
-            Budget::Streams => ASSURED_STREAM_BYTES,
-            // Thousands of connections may use their assurance at once.
-            Budget::Other if self.bytes > SMALL_CALL_BYTES && self.admission.lacks_memory() => 0,
-            _ => ASSURED_BYTES,
+        let share = Share {
+            budget: self.budget,
+            held: self.connection_bytes.load(Relaxed),
         };
-        match more == 0 || own <= assured_bytes || self.admission.is_within_share(self.budget, own)
-        {
-            true => Ok(()),
-            false => Err(self.refuse()),
-        }
+        self.check(Use::Call(self.bytes, share))
     }
 
-    /// Refuses a stream's message, as the last resort, if there is no room to decode it.
-    pub(crate) fn check_decoding(&self, bytes: usize) -> Result<(), Refusal> {
-        match self.admission.can_decode(bytes) {
-            true => Ok(()),
-            false => Err(self.refuse()),
+    /// Like [`Admission::check`], but a refusal counts for this call's budget.
+    pub(crate) fn check(&self, wanted: Use) -> Result<(), Overloaded> {
+        if self.admission.memory.allows(wanted) {
+            return Ok(());
         }
+        Err(self.refuse())
     }
 
-    fn refuse(&self) -> Refusal {
+    fn refuse(&self) -> Overloaded {
         // etcd's clients retry a refused watch silently.
         if matches!(self.budget, Budget::Streams) && self.admission.stream_warnings.allows() {
             tracing::warn!(
                 "too many streams are open, so new ones are refused: let watches share streams, or raise the memory limit"
             );
         }
-        self.admission.refuse(match self.budget {
-            Budget::VitalStreams | Budget::VitalRequests => Class::VitalWrites,
-            Budget::Streams | Budget::Pieces | Budget::LargeRevisions | Budget::KeyLists => {
-                Class::CatchUps
-            }
-            Budget::Other if self.bytes > ASSURED_BYTES => Class::BulkWrites,
-            Budget::Waiters | Budget::Releases | Budget::Other => Class::Writes,
-        })
+        self.admission.refuse(self.budget.class(self.bytes))
     }
 
     /// Gives back all that it holds.

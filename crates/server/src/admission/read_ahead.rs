@@ -6,76 +6,61 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use quorate_replica::Refusal;
-use quorate_replica::admission::Class;
+use quorate_replica::admission::{Budget, Share, Use};
 
 use super::footprint::Footprint;
-use super::{Admission, Budget, COUNTED_BYTES, Intake};
+use super::{Admission, Intake, Overloaded};
 
 /// Reads of this size use the bulk budget. A watch's usual batch of old events is smaller.
 const BULK_BYTES: usize = 2 << 20;
 
 /// A budget, and the counter of the bytes that one connection has taken from it.
-type Share = (Budget, Arc<AtomicUsize>);
+type Counter = (Budget, Arc<AtomicUsize>);
 
 /// One stream's access to the budgets. Bulk reads have their own, since a few of them can fill it.
 #[derive(Clone)]
 pub(crate) struct ReadAhead {
     admission: Arc<Admission>,
-    small: Share,
-    bulk: Share,
+    small: Counter,
+    bulk: Counter,
 }
 
 impl ReadAhead {
     /// Call it while the stream's request is served.
     pub(crate) fn new(admission: &Arc<Admission>, bulk: Budget) -> Self {
-        let share = |budget| {
+        let counter = |budget| {
             let held = Footprint::current().map(|it| Arc::clone(it.intake_bytes(budget)));
             (budget, held.unwrap_or_default())
         };
         Self {
             admission: Arc::clone(admission),
-            small: share(Budget::Pieces),
-            bulk: share(bulk),
+            small: counter(Budget::Pieces),
+            bulk: counter(bulk),
         }
     }
 
-    fn share(&self, bytes: usize) -> &Share {
+    fn counter(&self, bytes: usize) -> &Counter {
         match bytes < BULK_BYTES {
             true => &self.small,
             false => &self.bulk,
         }
     }
 
-    /// Refuses a read if the connection has used its share, or unread answers fill memory. A few
-    /// events always pass, since a lock's waiter watches from a past revision.
-    pub(crate) fn check(&self, bytes: usize) -> Result<(), Refusal> {
-        if bytes < COUNTED_BYTES {
-            return Ok(());
-        }
-        let (budget, held) = self.share(bytes);
-        match self.admission.is_within_share(*budget, held.load(Relaxed)) {
-            true => self.admission.check_answer(COUNTED_BYTES),
-            false => Err(self.admission.refuse(Class::CatchUps)),
-        }
+    /// Refuses a read if the connection has used its share, or unread answers fill memory.
+    pub(crate) fn check(&self, bytes: usize) -> Result<(), Overloaded> {
+        let (budget, held) = self.counter(bytes);
+        let (budget, held) = (*budget, held.load(Relaxed));
+        (self.admission).check(Use::ReadAhead(bytes, Share { budget, held }))?;
+        self.admission.check(Use::Outgoing(bytes))
     }
 
     /// Counts a read's data until the result is dropped.
-    pub(crate) fn hold(&self, bytes: usize) -> Result<Intake, Refusal> {
+    pub(crate) fn hold(&self, bytes: usize) -> Result<Intake, Overloaded> {
         self.check(bytes)?;
-        let (budget, held) = self.share(bytes);
+        let (budget, held) = self.counter(bytes);
         let mut intake = Intake::new(&self.admission, *budget, held);
         intake.add(bytes);
         Ok(intake)
-    }
-}
-
-impl Admission {
-    /// Whether streams hold so much that a connection may have used its share.
-    pub(super) fn is_read_ahead_scarce(&self) -> bool {
-        [Budget::Pieces, Budget::LargeRevisions, Budget::KeyLists]
-            .into_iter()
-            .any(|it| !self.is_within_share(it, self.intake_bytes[it as usize].load(Relaxed)))
     }
 }
 
@@ -88,10 +73,10 @@ mod tests {
         let admission = Arc::new(crate::admission::tests::start().0);
         let connect = || ReadAhead::new(&admission, Budget::KeyLists);
         let fill = |it: ReadAhead| Vec::from_iter((0..1_000).flat_map(|_| it.hold(BULK_BYTES)));
-        assert!(!admission.is_read_ahead_scarce());
+        assert!(admission.memory.allows(Use::SlowStreams));
         let first = fill(connect());
         assert_eq!(first.len(), 65);
-        assert!(connect().check(BULK_BYTES).is_ok() && admission.is_read_ahead_scarce());
+        assert!(connect().check(BULK_BYTES).is_ok() && !admission.memory.allows(Use::SlowStreams));
         let others = Vec::from_iter((0..20).flat_map(|_| fill(connect())));
         assert_eq!(others.len(), 64);
         assert!(connect().check(BULK_BYTES).is_err() && connect().hold(100_000).is_ok());
@@ -106,11 +91,11 @@ mod tests {
         let connect = |budget| ReadAhead::new(&admission, budget);
         let _revision = connect(Budget::LargeRevisions).hold(100 << 20).unwrap();
         assert!(connect(Budget::LargeRevisions).check(BULK_BYTES).is_err());
-        assert!(admission.check_answer(COUNTED_BYTES).is_ok());
+        assert!(admission.check(Use::Answer(4 << 10)).is_ok());
         let other = connect(Budget::KeyLists);
         let passes = || [1_000, 100_000, BULK_BYTES].map(|it| other.check(it).is_ok());
         assert_eq!(passes(), [true; 3]);
-        let _unread = admission.unsent(20 << 20);
+        let _unread = admission.memory.count_unsent(20 << 20);
         assert_eq!(passes(), [true, false, false]);
     }
 }

@@ -5,18 +5,19 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_consensus::{PeerState, Role};
+use quorate_replica::admission::Use;
 use quorate_types::{ClusterMode, Revision};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use super::Budget;
 use super::cgroup::Cgroups;
-use super::pressure::Pressure;
 use super::trailing::{self, Trailing};
 use crate::api::ApiState;
 use crate::throttle::Throttle;
 
 const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
+/// No flood takes this much within seconds, so with more left memory is read less often.
+const AMPLE_BYTES: u64 = 4 << 30;
 const LAG_INTERVAL: Duration = Duration::from_millis(20);
 const PEER_SILENCE_MAX: Duration = Duration::from_secs(1);
 const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
@@ -45,16 +46,18 @@ async fn follow_memory(api: &ApiState) {
     loop {
         // A container's limit can be changed while it runs.
         let cgroups = Cgroups::find();
-        if memory.shortage().is_some() {
+        if memory.ledger().shortage().is_some() {
             release_free_pages();
         }
         let began = Instant::now();
         while began.elapsed() < LIMIT_INTERVAL {
             memory.set_limit(cgroups.limit());
-            (api.metrics.memory_limit_bytes).set(memory.limit().unwrap_or(0) as f64);
             api.calls.admission.footprints.check_memory();
             memory.note_leased_keys(api.publisher.version().state.kv().leased_key_count());
-            sleep(if memory.is_ample() {
+            let ledger = memory.ledger();
+            (api.metrics.memory_limit_bytes).set(ledger.limit.unwrap_or(0) as f64);
+            let is_ample = (ledger.limit).is_none_or(|limit| limit > ledger.in_use() + AMPLE_BYTES);
+            sleep(if is_ample {
                 LIMIT_INTERVAL
             } else {
                 MEMORY_INTERVAL
@@ -71,12 +74,9 @@ async fn follow_streams(api: &ApiState) {
         sleep(STREAMS_INTERVAL).await;
         let streams = Arc::clone(&admission.slow_streams);
         streams.note_compacted(api.publisher.version().state.kv().compacted());
-        let pressure = admission.memory.pressure();
-        let are_others_refused = pressure >= Pressure::Tight
-            || pressure >= Pressure::Short && admission.has_backlog()
-            || !admission.is_within_share(Budget::Pieces, 0);
+        let are_others_refused = !admission.memory.allows(Use::LaggingStreams);
         let end_slow = move || streams.end(Instant::now(), are_others_refused);
-        if (admission.memory.is_half_full() || admission.is_read_ahead_scarce())
+        if !admission.memory.allows(Use::SlowStreams)
             && let Ok(count @ 1..) = spawn_blocking(end_slow).await
         {
             api.metrics.http_slow_streams.increment(count as u64);

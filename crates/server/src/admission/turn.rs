@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use quorate_replica::Refusal;
+use quorate_replica::admission::Use;
 use quorate_types::Principal;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::blocking::read_aside;
-use super::{Admission, COUNTED_BYTES, ORIGIN, Origin};
+use super::{Admission, ORIGIN, Origin, Overloaded};
 
 const TURN: Duration = Duration::from_secs(2);
 /// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
@@ -90,7 +90,7 @@ impl Turn {
     pub(crate) fn may_scan(&mut self) -> bool {
         // In a flood, the first pieces alone would take much of the time.
         if !std::mem::replace(&mut self.is_behind, true)
-            && !(self.admission).waits_to_catch_up(&self.user, self.origin.address)
+            && !(self.admission).waits_to_catch_up(&self.user, self.origin.source)
         {
             return true;
         }
@@ -132,12 +132,12 @@ impl Pace {
     }
 
     /// Waits until the stream may send a piece. End the stream after a refusal.
-    pub(crate) async fn next_piece(&mut self) -> Result<(), Refusal> {
+    pub(crate) async fn next_piece(&mut self) -> Result<(), Overloaded> {
         while !self.0.may_scan() {
             self.0.wake.notified().await;
         }
         tokio::task::yield_now().await;
-        self.0.admission.check_answer(COUNTED_BYTES)
+        self.0.admission.check(Use::RangePart)
     }
 }
 
@@ -197,7 +197,7 @@ mod tests {
                 let next = timeout(Duration::from_secs(60), pace.next_piece());
                 assert_eq!(next.await, Ok(Ok(())));
             }
-            let _unread = pace.0.admission.unsent(20 << 20);
+            let _unread = pace.0.admission.memory.count_unsent(20 << 20);
             assert!(pace.next_piece().await.is_err());
         }
     }
@@ -214,7 +214,7 @@ mod tests {
         assert!(turn.0.asked.is_none());
 
         let mut waiting = Box::pin(turn.begin(Duration::from_secs(60)));
-        while !admission.waits_to_catch_up(&user, None) {
+        while !admission.waits_to_catch_up(&user, Default::default()) {
             assert!((&mut waiting).now_or_never().is_none());
             tokio::task::yield_now().await;
         }

@@ -10,10 +10,9 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use quorate_consensus::Configuration;
 use quorate_coord::Command;
-use quorate_replica::Refusal;
-use quorate_replica::admission::{Growth, RateBucket, WriteCost};
+use quorate_replica::admission::{Growth, RateBucket, Use, WriteCost};
 
-use super::{Admission, lock};
+use super::{Admission, Overloaded, lock};
 use crate::clock;
 
 /// The rate of commands up to 1 KiB. Larger ones get less, down to one.
@@ -38,10 +37,11 @@ impl Admission {
         &self,
         command: &Command,
         cost: WriteCost,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Overloaded> {
         let log = &self.witness_log;
         let adds_no_data = matches!(cost.growth, Growth::None | Growth::Reports);
-        if !(adds_no_data && log.has_witnesses.load(Relaxed) && self.memory.is_peer_full()) {
+        let may_fill_witness = adds_no_data && log.has_witnesses.load(Relaxed);
+        if !may_fill_witness || self.memory.allows(Use::WitnessEntries) {
             return Ok(());
         }
         let kib = 1 + (command.size_bytes() >> 10) as u32;

@@ -1,5 +1,6 @@
 //! Refuses an answer before it is built, if its copy of the state would not fit in memory.
 
+use quorate_replica::admission::Use;
 use quorate_types::heap_bytes;
 use quorate_wire::api::ApiError;
 use serde::Serialize;
@@ -14,7 +15,7 @@ impl ApiState {
         parts: impl Iterator<Item = impl Serialize>,
     ) -> Result<(), ApiError> {
         let bytes: usize = parts.map(|it| heap_bytes(&it)).sum();
-        let checked = (self.calls.admission).check_answer((1 + answer_copies()) * bytes);
+        let checked = (self.calls.admission).check(Use::Answer((1 + answer_copies()) * bytes));
         checked.map_err(refusal::of)
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_coord::{AuditCommand, Command, State};
 use quorate_record::{Checkpoint, Item, KeyHistory, Subject};
+use quorate_replica::admission::Use;
 use quorate_storage::{RecordNames, RecordReader};
 use quorate_types::{Action, Principal};
 use quorate_wire::api::{
@@ -138,7 +139,7 @@ impl ApiState {
             let items = found.iter().flat_map(|(items, _)| items);
             let bytes = items.map(|(_, item)| item.len()).sum();
             // The page waits for its call's turn, and the next read may begin meanwhile.
-            (admission.check_answer(bytes)).map(|()| (first, found, admission.unsent(bytes)))
+            (admission.check(Use::Answer(bytes))).map(|()| (first, found, admission.memory.count_unsent(bytes)))
         });
         let (complete_from, found, _unsent) = read.await?.map_err(refusal::of)?;
         let (items, next) = found.map_err(|what| self.damaged(&what))?;

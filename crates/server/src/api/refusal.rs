@@ -6,7 +6,8 @@ use quorate_replica::Refusal;
 use quorate_wire::api::{ApiError, ApiErrorKind};
 
 /// A call that was refused without any effect.
-pub(super) fn of(refusal: Refusal) -> ApiError {
+pub(super) fn of(refusal: impl Into<Refusal>) -> ApiError {
+    let refusal = refusal.into();
     let message = refusal.to_string();
     match refusal {
         Refusal::NoLeader | Refusal::NotLeader { .. } => {

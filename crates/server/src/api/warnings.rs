@@ -36,7 +36,7 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
             .admission
             .overload()
             .map(|why| Warning::new("overloaded", format!("it is overloaded: {why}"))),
-        api.peers.memory.shortage().map(|why| {
+        api.peers.memory.ledger().shortage().map(|why| {
             Warning::new(
                 "memory_short",
                 format!("it refuses some writes: {why}; see docs/guides/memory.md"),

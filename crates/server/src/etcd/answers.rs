@@ -10,11 +10,11 @@ use axum::body::Body;
 use axum::http::{HeaderMap, Response};
 use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame};
-use quorate_replica::admission::Class;
+use quorate_replica::admission::{Class, Use};
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::{Caller, Etcd, MESSAGE_BYTES_MAX, errors};
+use super::{Caller, Etcd, MESSAGE_BYTES_MAX};
 pub(super) use crate::admission::LARGE_BYTES;
 use crate::admission::{Counted, Seat, answer_copies};
 use crate::http::headers::GRPC_STATUS;
@@ -48,16 +48,14 @@ impl Etcd {
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
         let admission = Arc::clone(&self.api.calls.admission);
-        let seat = admission.admit_read(class, &caller.sharer()).await;
+        let seat = admission.admit_read(class, &caller.sharer()).await?;
         let copies = answer_copies();
         let checked = move || {
             let (answer, bytes) = work()?;
-            admission
-                .check_answer(copies * bytes)
-                .map_err(errors::of_refusal)?;
+            admission.check(Use::Answer(copies * bytes))?;
             Ok((answer, bytes))
         };
-        (self.build_aside(Some(seat.map_err(errors::of_refusal)?), checked)).await
+        self.build_aside(Some(seat), checked).await
     }
 
     /// Builds an answer on a blocking thread. That of a write has no seat, since it cannot be
@@ -75,7 +73,13 @@ impl Etcd {
         let mut response = tonic::Response::new(answer);
         if bytes >= LARGE_BYTES {
             let _seat = seat.map(Arc::new);
-            let unsent = Arc::new(self.api.calls.admission.unsent(answer_copies() * bytes));
+            let unsent = Arc::new(
+                self.api
+                    .calls
+                    .admission
+                    .memory
+                    .count_unsent(answer_copies() * bytes),
+            );
             response.extensions_mut().insert(Large {
                 _seat,
                 reserved: None,

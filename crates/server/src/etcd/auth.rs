@@ -6,6 +6,7 @@ use quorate_coord::kv::{
     Access, AuthChange, AuthError, AuthStore, KeyRange, KvCaller, Permission, ROOT, Secret,
 };
 use quorate_coord::{Command, Reply};
+use quorate_replica::admission::Use;
 use quorate_types::WallTime;
 use quorate_wire::etcd::authpb;
 use quorate_wire::etcd::etcdserverpb as pb;
@@ -135,7 +136,7 @@ impl Etcd {
             let version = api.publisher.version();
             let names = names(version.state.auth()).map_err(|it| errors::of_auth(&it))?;
             let bytes: usize = names.iter().map(|it| it.len() + size_of::<String>()).sum();
-            (api.calls.admission.check_answer(copies * bytes)).map_err(errors::of_refusal)?;
+            api.calls.admission.check(Use::Answer(copies * bytes))?;
             let names = names.into_iter().map(str::to_owned).collect();
             Ok((answer(names), bytes))
         })

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures_util::{FutureExt, stream};
 use quorate_consensus::{Configuration, LogPosition, SnapshotMeta};
 use quorate_coord::kv::AuthStore;
+use quorate_replica::admission::Use;
 use quorate_storage::BackupWriter;
 use quorate_types::Principal;
 use quorate_wire::etcd::etcdserverpb as pb;
@@ -102,7 +103,9 @@ impl Etcd {
         caller: &Caller,
     ) -> Result<impl Stream<Item = Chunk> + use<>, Status> {
         let permit = RUNNING.acquire().await;
-        let lacks_memory = Box::new(Arc::clone(&self.api.calls.admission).backup_check());
+        let memory = Arc::clone(&self.api.calls.admission.memory);
+        let began = memory.ledger().pressure();
+        let lacks_memory = Box::new(move || !memory.allows(Use::Backup { began }));
         let version = self.read(caller, false).await?;
         caller.check(version.state.auth(), AuthStore::check_admin)?;
         let user = caller

@@ -9,8 +9,11 @@ use axum::http::HeaderMap;
 use quorate_coord::Rejection;
 use quorate_coord::kv::{AuthError, KvError};
 use quorate_replica::Refusal;
-use quorate_wire::api::{ApiError, ApiErrorKind};
+use quorate_wire::api::ApiError;
 use tonic::{Code, Status};
+
+use crate::admission::Overloaded;
+pub(super) use crate::http::refusal::of_stream as of_refused_stream;
 
 /// How etcd refuses calls at a learner, which a server without state resembles.
 const NOT_SERVED: &str = "etcdserver: rpc not supported for learner";
@@ -45,22 +48,13 @@ pub(crate) fn of_refusal(refusal: Refusal) -> Status {
     match refusal {
         Refusal::NoLeader => Status::unavailable("etcdserver: no leader"),
         Refusal::NotLeader { .. } => Status::unavailable("etcdserver: leader changed"),
-        Refusal::Overloaded { retry_after_ms } => {
-            let error = ApiError::new(ApiErrorKind::Overloaded, "etcdserver: too many requests");
-            quorate_wire::refusal(error.retry_after_ms(retry_after_ms))
-        }
+        Refusal::Overloaded { retry_after_ms } => Overloaded { retry_after_ms }.into(),
         Refusal::BadTransfer => Status::failed_precondition("etcdserver: bad leader transferee"),
         Refusal::Witness => Status::unavailable(NOT_SERVED),
         Refusal::FeatureLevel { .. } => Status::failed_precondition(format!("quorate: {refusal}")),
         // Whether the session ends is known only once that was applied.
         Refusal::SessionEnding => Status::unavailable("etcdserver: request timed out"),
     }
-}
-
-/// etcd's clients resume a watch after `UNAVAILABLE`, but close it for good after the usual code.
-pub(crate) fn of_refused_stream(refusal: Refusal) -> Status {
-    let usual = of_refusal(refusal);
-    Status::with_metadata(Code::Unavailable, usual.message(), usual.metadata().clone())
 }
 
 /// The outcome is unknown: the command may have been applied, or may yet be.
@@ -149,6 +143,8 @@ pub(crate) fn unexpected(reply: &impl std::fmt::Debug) -> Status {
 
 #[cfg(test)]
 mod tests {
+    use quorate_wire::api::ApiErrorKind;
+
     use super::*;
 
     #[test]

@@ -11,7 +11,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::http::uri::PathAndQuery;
 use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use axum::routing::post;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
@@ -23,7 +23,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, MetadataMap};
-use tonic::{Code, Status, Streaming};
+use tonic::{Status, Streaming};
 
 mod base64;
 mod body;
@@ -37,6 +37,7 @@ use crate::admission::Admission;
 use crate::admission::blocking::run_admitted;
 use crate::http::meter::Meter;
 use crate::http::pacer::{Lane, Paced};
+use crate::http::refusal::{http_status, json_error, with_json};
 use body::{Trouble, Values};
 use codec::Raw;
 
@@ -341,7 +342,8 @@ async fn transcode(
 ) -> Result<String, Status> {
     let transcoded = if large.is_some() || message.len() > LARGE_BYTES {
         // The message, and its text.
-        let _unsent = (large.is_none()).then(|| method.admission.unsent(3 * message.len()));
+        let _unsent =
+            (large.is_none()).then(|| method.admission.memory.count_unsent(3 * message.len()));
         let permit = async move {
             let turn = match large {
                 Some(_) => None,
@@ -393,24 +395,11 @@ fn streamed(lines: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'stati
     with_json(StatusCode::OK, Body::from_stream(lines))
 }
 
-fn with_json(status: StatusCode, body: Body) -> Response {
-    let retry = (status == StatusCode::TOO_MANY_REQUESTS).then_some([(header::RETRY_AFTER, "1")]);
-    (
-        status,
-        [(header::CONTENT_TYPE, "application/json")],
-        retry,
-        body,
-    )
-        .into_response()
-}
-
 /// An error in the format of etcd's gateway.
-pub(super) fn error(status: &Status) -> Response {
+fn error(status: &Status) -> Response {
     let mut said = String::new();
     json::write_string(status.message(), &mut said);
-    let code = status.code() as i32;
-    let text = format!("{{\"error\":{said},\"message\":{said},\"code\":{code}}}");
-    with_json(http_status(status.code()), text.into())
+    json_error(status.code(), &said)
 }
 
 /// The error of a stream that did not begin.
@@ -429,26 +418,6 @@ fn stream_error_line(status: &Status) -> String {
         http.as_u16(),
         http.canonical_reason().unwrap_or_default(),
     )
-}
-
-/// The HTTP status for a gRPC code, as in etcd 3.5. 3.4 uses 412 for a failed precondition.
-fn http_status(code: Code) -> StatusCode {
-    match code {
-        Code::Ok => StatusCode::OK,
-        Code::Cancelled => StatusCode::REQUEST_TIMEOUT,
-        Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {
-            StatusCode::BAD_REQUEST
-        }
-        Code::DeadlineExceeded => StatusCode::GATEWAY_TIMEOUT,
-        Code::NotFound => StatusCode::NOT_FOUND,
-        Code::AlreadyExists | Code::Aborted => StatusCode::CONFLICT,
-        Code::PermissionDenied => StatusCode::FORBIDDEN,
-        Code::Unauthenticated => StatusCode::UNAUTHORIZED,
-        Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
-        Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
-        Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
-        Code::Unknown | Code::Internal | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
-    }
 }
 
 #[cfg(test)]

@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use quorate_coord::kv::{self, KvOp, KvOpReply, KvStore, Range, RangeReply, TxnReply};
 use quorate_coord::{Command, Reply, State};
-use quorate_replica::admission::Class;
+use quorate_replica::admission::{BULK_ANSWER_BYTES, Budget, Class, Use};
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::kv_server::Kv;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use super::answers::LARGE_BYTES;
-use super::reservation::{key_list_bytes, reserve_read};
+use super::reservation::{key_list_bytes, reserve_txn};
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
 use crate::admission::read_ahead::ReadAhead;
 use crate::admission::turn::Pace;
-use crate::admission::{BULK_ANSWER_BYTES, Budget, Counted, answer_copies};
+use crate::admission::{Counted, answer_copies};
 use crate::http::meter::Meter;
 use crate::publish::Version;
 
@@ -54,7 +54,7 @@ impl Etcd {
         reserved: Option<Counted>,
         convert: impl FnOnce(&KvOpReply) -> T + Send + 'static,
     ) -> Result<Response<T>, Status> {
-        let more = self.reserve_rest(&reply, reserved.as_ref())?;
+        let more = self.reserve_growth(&reply, reserved.as_ref())?;
         let (keys, bytes) = convert::weight(&reply);
         if keys < MANY_KEYS && bytes < LARGE_BYTES {
             return Ok(Response::new(convert(&reply)));
@@ -109,7 +109,7 @@ impl Kv for Etcd {
             let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
             let bytes = reply.kvs.iter().map(convert::size_bytes).sum();
             if bytes < LARGE_BYTES {
-                (self.api.calls.admission.check_answer(bytes)).map_err(errors::of_refusal)?;
+                self.api.calls.admission.check(Use::Answer(bytes))?;
                 return Ok(Response::new(convert::range_response(&reply, header)));
             }
         }
@@ -120,7 +120,7 @@ impl Kv for Etcd {
             KvOp::Range(range.clone()),
             move |version, header| {
                 let store = version.state.kv();
-                let reserve = |bytes| admission.reserve_answer(bytes).map_err(errors::of_refusal);
+                let reserve = |bytes| admission.reserve(Use::ReservedAnswer(bytes));
                 let list_bytes = key_list_bytes(store, &range);
                 let reserved = reserve(list_bytes)?;
                 let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
@@ -156,7 +156,7 @@ impl Kv for Etcd {
                 let store = version.state.kv();
                 let bytes = key_list_bytes(store, &range);
                 let _reserved = admission
-                    .reserve_answer(bytes)
+                    .reserve(Use::ReservedAnswer(bytes))
                     .map_err(errors::of_refused_stream)?;
                 let memory = key_lists.hold(bytes).map_err(errors::of_refused_stream)?;
                 let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
@@ -232,7 +232,7 @@ impl Kv for Etcd {
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
-        Meter::count_entries(entries(&request)).map_err(errors::of_refusal)?;
+        Meter::count_entries(entries(&request))?;
         check_counts(&request, TXN_OPS_MAX)?;
         let op = KvOp::Txn(convert::txn(&request)?);
         super::reservation::check_pairs(&op)?;
@@ -421,7 +421,7 @@ impl Etcd {
     pub(super) fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
         let (version, user) = (self.api.publisher.version(), caller.sharer());
         let admission = &self.api.calls.admission;
-        (admission.check_rate(&version.state, user.as_str())).map_err(errors::of_refusal)
+        Ok(admission.check_rate(&version.state, user.as_str())?)
     }
 
     /// Answers a transaction that only reads, without the log.
@@ -446,12 +446,12 @@ impl Etcd {
         let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
         if is_small {
             let reply = read(&version)?;
-            (admission.check_answer(convert::txn_weight(&reply).1)).map_err(errors::of_refusal)?;
+            admission.check(Use::Answer(convert::txn_weight(&reply).1))?;
             return Ok(Response::new(convert::txn_response(&reply, header)));
         }
         drop(version);
         self.read_aside(caller, op.clone(), move |version, header| {
-            let _reserved = reserve_read(&admission, version.state.kv(), &op, copies)?;
+            let _reserved = reserve_txn(&admission, version.state.kv(), &op, copies)?;
             let reply = read(version)?;
             let (_, bytes) = convert::txn_weight(&reply);
             Ok((convert::txn_response(&reply, header), bytes))

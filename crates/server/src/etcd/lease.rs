@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, TryStreamExt};
 use quorate_coord::kv::{AuthStore, KvError};
 use quorate_coord::{Command, Reply, State};
+use quorate_replica::admission::Use;
 use quorate_replica::{Refusal, Request as Call, Response as Answer};
 use quorate_types::{Revision, SessionId, SessionKey};
 use quorate_wire::etcd::etcdserverpb as pb;
@@ -233,7 +234,8 @@ impl Lease for Etcd {
             }
         };
         let admission = Arc::clone(&self.api.calls.admission);
-        let answers = super::keep_alives::answer_all(ids, answer, move || admission.try_renewal());
+        let reserve = move || admission.memory.reserve(Use::Renewal).ok().flatten();
+        let answers = super::keep_alives::answer_all(ids, answer, reserve);
         let answers = answers.inspect_err(move |status| {
             if let Some(connection) = connection
                 .as_ref()
@@ -291,8 +293,7 @@ impl Lease for Etcd {
                 auth.check_lease_read(user, lease, &version.state.kv().lease_lookup())
             })?;
             let needed: usize = keys().map(convert::answer_bytes).sum();
-            let _reserved =
-                (admission.reserve_answer(copies * needed)).map_err(errors::of_refusal)?;
+            let _reserved = admission.reserve(Use::ReservedAnswer(copies * needed))?;
             answer.keys = keys().map(convert::bytes).collect();
             let bytes = prost::Message::encoded_len(&answer);
             Ok((answer, bytes))

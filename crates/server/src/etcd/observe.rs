@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_coord::kv::{Blob, KeyValue, KvChange, KvError, KvOp, KvStore, Range};
+use quorate_replica::admission::Use;
 use quorate_types::Principal;
 use quorate_wire::etcd::v3electionpb as election;
 use tonic::Status;
@@ -14,14 +15,12 @@ use super::line::below;
 use super::waiting::Follow;
 use super::{Caller, Etcd, convert, errors};
 use crate::admission::blocking::read_aside;
-use crate::admission::{Admission, COUNTED_BYTES, Origin};
+use crate::admission::{Admission, Origin};
 
 /// The candidates that each observer remembers. Thousands may observe, and as many stand.
 const CANDIDATES_MAX: usize = 32;
 /// The leaders that each observer queues. It reads further ones from the history later.
 const UNTOLD_MAX: usize = 256;
-/// An observer with this many candidates and changes takes no more memory than a new one.
-const FEW_CHANGES: usize = 8;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// Longer than a connection may keep memory short with unread answers.
 const MEMORY_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -29,7 +28,7 @@ const MEMORY_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Waits while unsent answers fill memory, because all observers copy a new value at once.
 async fn await_memory(admission: &Admission, value_bytes: usize) -> Result<(), Status> {
     let began = tokio::time::Instant::now();
-    while let Err(refusal) = admission.check_answer(value_bytes.min(COUNTED_BYTES)) {
+    while let Err(refusal) = admission.check(Use::Outgoing(value_bytes)) {
         if began.elapsed() >= MEMORY_WAIT_MAX {
             return Err(errors::of_refused_stream(refusal));
         }
@@ -114,10 +113,9 @@ impl Observer {
         let (api, known) = (&self.etcd.api, self.leaders.candidates.len());
         let admission = Arc::clone(&api.calls.admission);
         // New candidates take memory in every observer, long after the port has admitted it.
-        let check_memory = move || match known + count > FEW_CHANGES {
-            true => (admission.check_stream(false)).map_err(errors::of_refused_stream),
-            false => Ok(()),
-        };
+        let entries = known + count;
+        let check_memory =
+            move || (admission.check(Use::Observer { entries })).map_err(errors::of_refused_stream);
         check_memory()?;
         if count < known || !self.leaders.has_more && known + count <= CANDIDATES_MAX {
             let done = work(&mut self.leaders, api.publisher.version().state.kv());

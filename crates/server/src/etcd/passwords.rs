@@ -13,7 +13,6 @@ use quorate_coord::kv::Secret;
 use quorate_types::Principal;
 use tonic::Status;
 
-use super::errors;
 use crate::admission::Admission;
 
 /// bcrypt ignores the rest of a longer password.
@@ -118,11 +117,7 @@ impl Passwords {
         let user = user
             .and_then(|it| Principal::new(it).ok())
             .unwrap_or_else(crate::tls::anonymous);
-        let seat = self
-            .admission
-            .admit_login(&user)
-            .await
-            .map_err(errors::of_refusal)?;
+        let seat = self.admission.admit_login(&user).await?;
         let done = tokio::task::spawn_blocking(move || {
             let _seat = seat;
             work()

@@ -1,12 +1,13 @@
-//! Sets memory aside for a read or a write, or refuses it. Later it would be too late: every
-//! server applies a write and builds its answer, again at each restart.
+//! Estimates the memory of a read or a write, and asks admission for it. Later it would be too
+//! late: every server applies a write and builds its answer, again at each restart.
 
 use quorate_coord::kv::{DeleteRange, KeyValue, KvOp, KvOpReply, KvStore, Range};
+use quorate_replica::admission::{BULK_ANSWER_BYTES, Use, Work};
 use tonic::Status;
 
 use super::kv::{MANY_KEYS, SMALL_EFFORT, check_rights};
 use super::{Caller, Etcd, errors};
-use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, answer_copies};
+use crate::admission::{Admission, Counted, answer_copies};
 
 /// Each range may visit each put, at the port and again on every server.
 const PAIRS_MAX: usize = 10_000_000;
@@ -72,7 +73,7 @@ fn check_room(bytes: usize, room: usize) -> Result<(), Status> {
 }
 
 /// Sets memory aside for a transaction that only reads, by the version that it is about to read.
-pub(super) fn reserve_read(
+pub(super) fn reserve_txn(
     admission: &Admission,
     store: &KvStore,
     op: &KvOp,
@@ -81,10 +82,10 @@ pub(super) fn reserve_read(
     store
         .check_effort(op)
         .map_err(|it| errors::of_rejection(&it))?;
-    let room = admission.room().max(BULK_ANSWER_BYTES);
+    let room = admission.memory.ledger().room(Work::Read);
     let bytes = copies * (store.memory_for(op, usize::MAX, room)).expect("it may visit all keys");
     check_room(bytes, room)?;
-    admission.reserve(bytes).map_err(errors::of_refusal)
+    Ok(admission.reserve(Use::Reservation(bytes))?)
 }
 
 /// The memory of a range's list of keys. Their bytes are shared with the key space.
@@ -104,7 +105,7 @@ impl Etcd {
             return Ok(None);
         }
         let admission = &self.api.calls.admission;
-        let room = admission.write_room().max(BULK_ANSWER_BYTES);
+        let room = admission.memory.ledger().room(Work::Write);
         let quick = quick_estimate(self.api.publisher.version().state.kv(), op, room);
         let bytes = match quick {
             Some(bytes) => bytes,
@@ -134,12 +135,12 @@ impl Etcd {
         if bytes <= BULK_ANSWER_BYTES && only_deletes(op) {
             return self.check_uncompacted(bytes).map(|()| None);
         }
-        admission.reserve(bytes).map_err(errors::of_refusal)
+        Ok(admission.reserve(Use::Reservation(bytes))?)
     }
 
     /// Sets aside what an applied write's answer takes beyond its estimate: values may have grown
     /// while it waited. Until it is encoded, the answer shares them with the key space.
-    pub(super) fn reserve_rest(
+    pub(super) fn reserve_growth(
         &self,
         reply: &KvOpReply,
         reserved: Option<&Counted>,
@@ -147,7 +148,7 @@ impl Etcd {
         let needed = reply.memory_bytes() * answer_copies();
         let rest = needed.saturating_sub(reserved.map_or(0, Counted::bytes));
         // Any other code would tell the client that nothing was applied.
-        self.api.calls.admission.reserve(rest).map_err(|_| {
+        (self.api.calls.admission.reserve(Use::Reservation(rest))).map_err(|_| {
             Status::unavailable(format!(
                 "quorate: the write was applied, but this server lacks the {} KiB of memory for \
                  its answer; read the keys in a request of their own",
@@ -158,7 +159,7 @@ impl Etcd {
 
     /// A deletion takes memory until it is compacted.
     fn check_uncompacted(&self, bytes: usize) -> Result<(), Status> {
-        if !self.api.calls.admission.lacks_memory() {
+        if self.api.calls.admission.memory.allows(Use::Deletions) {
             return Ok(());
         }
         let compacted = self.api.publisher.version().state.kv().compacted();

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use quorate_coord::kv::{Blob, KeyRange, KvError};
+use quorate_replica::admission::Use;
 use quorate_replica::{KvNotice, KvWatchRefusal, KvWatchSpec, NO_WATCH_ID};
 use quorate_wire::etcd::etcdserverpb as pb;
 use tokio_stream::Stream;
@@ -26,9 +27,6 @@ use crate::publish::kv_hub::reader::KvReader;
 
 use answer::Answer;
 pub(super) use service::{Mailbox, WatchService};
-
-/// While memory is short, a stream gets no more watches than this. Writers need that memory.
-const MANY_WATCHES: usize = 10_000;
 
 type Answers = Pin<Box<dyn Stream<Item = Result<Answer, Status>> + Send>>;
 
@@ -127,8 +125,8 @@ impl Etcd {
             };
             match union {
                 Some(pb::watch_request::RequestUnion::CreateRequest(create)) => {
-                    let is_heavy = stream.watch_count() >= MANY_WATCHES;
-                    if let Err(refusal) = self.api.calls.admission.check_stream(is_heavy) {
+                    let siblings = stream.watch_count();
+                    if let Err(refusal) = self.api.calls.admission.check(Use::Watch { siblings }) {
                         return errors::of_refused_stream(refusal);
                     }
                     let spec = spec(&create);

@@ -8,12 +8,12 @@ use axum::http::HeaderMap;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use flate2::bufread::GzDecoder;
 use futures_util::{StreamExt, stream};
-use quorate_replica::Refusal;
 use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tonic::Status;
 
+use super::refusal;
 use super::request_size::PREFIX_BYTES;
-use crate::etcd::of_refused_stream;
+use crate::admission::Overloaded;
 use crate::http::headers::GRPC_ENCODING;
 
 pub(super) fn is_used(headers: &HeaderMap) -> bool {
@@ -23,7 +23,7 @@ pub(super) fn is_used(headers: &HeaderMap) -> bool {
 /// The same messages, none of them compressed. `check` gets the size of each, and may end them.
 pub(super) fn inflated(
     body: Body,
-    check: impl Fn(usize) -> Result<(), Refusal> + Send + 'static,
+    check: impl Fn(usize) -> Result<(), Overloaded> + Send + 'static,
 ) -> Body {
     let state = (body.into_data_stream(), BytesMut::new());
     let messages = stream::try_unfold(state, async |(mut body, mut buffer)| {
@@ -32,7 +32,7 @@ pub(super) fn inflated(
     });
     Body::from_stream(messages.map(move |message: Result<Bytes, axum::Error>| {
         let message = message?;
-        let checked = check(message.len()).map_err(|it| axum::Error::new(of_refused_stream(it)));
+        let checked = check(message.len()).map_err(|it| axum::Error::new(refusal::of_stream(it)));
         checked.map(|()| message)
     }))
 }
@@ -115,7 +115,7 @@ mod tests {
         let body = Body::from_stream(stream::iter(pieces).map(Ok::<_, Infallible>));
         let check = |bytes| match bytes {
             ..1_000 => Ok(()),
-            _ => Err(Refusal::Overloaded { retry_after_ms: 1 }),
+            _ => Err(Overloaded { retry_after_ms: 1 }),
         };
         let read = axum::body::to_bytes(inflated(body, check), usize::MAX).await;
         read.map_err(|error| Status::from_error(error.into()).message().to_owned())

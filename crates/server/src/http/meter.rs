@@ -13,27 +13,22 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use quorate_replica::Refusal;
+use quorate_replica::admission::{Budget, COUNTED_BYTES, Use};
 
 use super::kind::{Kind, streams_requests};
 use super::pacer::{Lane, Paced, Pacers, Running};
+use super::refusal;
 pub(crate) use super::upload::SharedIntake;
 use super::upload::{CALL_BYTES, Upload};
+use crate::access;
 use crate::admission::backlog::{BACKLOG, Backlog, Queued};
 use crate::admission::footprint::Footprint;
-use crate::admission::{Admission, Budget, COUNTED_BYTES, Counted, Intake};
-use crate::{access, etcd};
+use crate::admission::{Admission, Counted, Intake, Overloaded};
 
 /// What an open stream of keep-alives takes.
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
 /// What a transaction's comparison or operation takes until it is answered.
 const ENTRY_BYTES: usize = 600;
-/// Small pieces of streams are never refused while their connection has less than this to send.
-const ASSURED_UNSENT_BYTES: usize = 32 << 10;
-/// The streams of a connection with this much left to send are the first to be ended. HTTP/2
-/// buffers less for a single stream.
-const HEAVY_UNSENT_BYTES: usize = 512 << 10;
-/// So are streams that hold a copy of a large value.
-const LARGE_PIECE_BYTES: usize = 128 << 10;
 
 pub(super) type Polled = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
 
@@ -73,12 +68,8 @@ impl Meter {
         handler: impl FnOnce(Request<Body>) -> F,
     ) -> Response<Body> {
         let is_grpc = access::is_grpc(request.headers());
-        let refuse = |refusal| match kind {
-            Kind::Stream | Kind::KeepAlive => {
-                etcd::refusal_response(etcd::of_refused_stream(refusal), is_grpc)
-            }
-            _ => etcd::refusal_response(etcd::of_refusal(refusal), is_grpc),
-        };
+        let is_resumed = matches!(kind, Kind::Stream | Kind::KeepAlive);
+        let refuse = |refused| refusal::response(refused, is_resumed, is_grpc);
         let is_stream = streams_requests(request.uri().path());
         let intake = match self.begin(kind, is_stream) {
             Ok(intake) => SharedIntake::new(intake),
@@ -141,9 +132,9 @@ impl Meter {
         Response::from_parts(head, self.download(body, Some(intake), kind, is_grpc))
     }
 
-    fn begin(&self, kind: Kind, is_stream: bool) -> Result<Intake, Refusal> {
+    fn begin(&self, kind: Kind, is_stream: bool) -> Result<Intake, Overloaded> {
         if kind == Kind::Stream {
-            self.admission.check_stream(false)?;
+            self.admission.check(Use::Stream)?;
         }
         let mut intake = match (kind, is_stream) {
             (Kind::KeepAlive, _) | (Kind::Vital, true) => self.intake(Budget::VitalStreams),
@@ -187,33 +178,25 @@ impl Meter {
         Upload::new(body, intake, is_grpc, is_stream, turns)
     }
 
-    fn check_answer(&self, kind: Kind, bytes: usize) -> Result<(), Refusal> {
-        let admission = &self.admission;
-        match kind {
-            Kind::Stream => self.check_piece(bytes),
-            _ if bytes < COUNTED_BYTES => Ok(()),
-            Kind::Read => admission.check_answer(COUNTED_BYTES),
-            Kind::Scrape if !self.backlog.is_empty() => admission.check_answer(COUNTED_BYTES),
+    fn check_answer(&self, kind: Kind, bytes: usize) -> Result<(), Overloaded> {
+        self.admission.check(match kind {
+            Kind::Stream => {
+                let unsent = self.footprint.unsent_bytes();
+                Use::StreamPiece { bytes, unsent }
+            }
+            Kind::Read => Use::Outgoing(bytes),
+            Kind::Scrape if !self.backlog.is_empty() => Use::Outgoing(bytes),
             Kind::Scrape
             | Kind::Vital
             | Kind::KeepAlive
             | Kind::Waiter
             | Kind::Release
-            | Kind::Other => Ok(()),
-        }
-    }
-
-    fn check_piece(&self, bytes: usize) -> Result<(), Refusal> {
-        let unsent_bytes = self.footprint.unsent_bytes();
-        if bytes < COUNTED_BYTES && unsent_bytes < ASSURED_UNSENT_BYTES {
-            return Ok(());
-        }
-        let is_heavy = bytes >= LARGE_PIECE_BYTES || unsent_bytes >= HEAVY_UNSENT_BYTES;
-        (self.admission).check_stream(is_heavy && self.admission.has_backlog())
+            | Kind::Other => return Ok(()),
+        })
     }
 
     /// Counts the entries of the current call's request, which grow a hundredfold in decoding.
-    pub(crate) fn count_entries(entries: usize) -> Result<(), Refusal> {
+    pub(crate) fn count_entries(entries: usize) -> Result<(), Overloaded> {
         let grow = |intake: &SharedIntake| intake.update(|it| it.grow_to(entries * ENTRY_BYTES));
         INTAKE.try_with(grow).unwrap_or(Ok(()))
     }
@@ -307,13 +290,13 @@ impl Download {
     }
 
     /// A stream is reset instead, since it may be in the middle of a message. Clients then resume.
-    fn refuse(&mut self, refusal: Refusal) -> Result<Frame<Bytes>, axum::Error> {
+    fn refuse(&mut self, refusal: Overloaded) -> Result<Frame<Bytes>, axum::Error> {
         self.paced.discard(std::mem::take(&mut self.body));
         if !self.is_grpc || self.kind == Kind::Stream {
-            return Err(axum::Error::new(refusal.to_string()));
+            return Err(axum::Error::new(Refusal::from(refusal).to_string()));
         }
         let mut trailers = HeaderMap::new();
-        (etcd::of_refusal(refusal).add_header(&mut trailers)).map_err(axum::Error::new)?;
+        (tonic::Status::from(refusal).add_header(&mut trailers)).map_err(axum::Error::new)?;
         Ok(Frame::trailers(trailers))
     }
 }
@@ -356,7 +339,7 @@ impl HttpBody for Download {
                 let piece = |bytes| Piece {
                     bytes,
                     _unsent: [
-                        this.meter.admission.unsent(size),
+                        this.meter.admission.memory.count_unsent(size),
                         this.meter.footprint.count_unsent(size),
                     ],
                     // A client may leave a stream unread for good.

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hyper::body::{Body as HttpBody, Frame, Incoming};
-use quorate_replica::Refusal;
+use quorate_replica::admission::{DECODED_COPIES, SMALL_REQUEST_BYTES, Use};
 use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tokio::time::Sleep;
 
 use super::meter::Polled;
 use super::pacer::Paced;
+use super::refusal;
 use super::request_size::RequestSize;
-use crate::admission::{DECODED_COPIES, Intake, SMALL_BYTES};
-use crate::etcd;
+use crate::admission::{Intake, Overloaded};
 
 /// What a call takes beside its request.
 pub(super) const CALL_BYTES: usize = 8 << 10;
@@ -27,22 +27,22 @@ const DECODING_NS_PER_BYTE: u64 = 20;
 
 /// A request's memory, or why it was refused.
 #[derive(Clone)]
-pub(crate) struct SharedIntake(Arc<Mutex<Result<Intake, Refusal>>>);
+pub(crate) struct SharedIntake(Arc<Mutex<Result<Intake, Overloaded>>>);
 
 impl SharedIntake {
     pub(super) fn new(intake: Intake) -> Self {
         Self(Arc::new(Mutex::new(Ok(intake))))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Result<Intake, Refusal>> {
+    fn lock(&self) -> MutexGuard<'_, Result<Intake, Overloaded>> {
         self.0.lock().expect("no holder of this lock panics")
     }
 
     /// A refusal frees all that it holds, and is final.
     pub(super) fn update(
         &self,
-        update: impl FnOnce(&mut Intake) -> Result<(), Refusal>,
-    ) -> Result<(), Refusal> {
+        update: impl FnOnce(&mut Intake) -> Result<(), Overloaded>,
+    ) -> Result<(), Overloaded> {
         let mut intake = self.lock();
         let updated = update(intake.as_mut().map_err(|it| *it)?);
         updated.inspect_err(|refusal| *intake = Err(*refusal))
@@ -52,7 +52,7 @@ impl SharedIntake {
         self.lock().iter_mut().for_each(Intake::clear);
     }
 
-    pub(super) fn check(&self) -> Result<(), Refusal> {
+    pub(super) fn check(&self) -> Result<(), Overloaded> {
         self.lock().as_ref().map(drop).map_err(|it| *it)
     }
 }
@@ -68,9 +68,9 @@ pub(super) struct Upload {
     size: RequestSize,
     is_stream: bool,
     deadline: Option<Pin<Box<Sleep>>>,
-    /// Only for a vital call, whose handler is not paced.
+    /// Paces the decoding of a vital call's large messages, since its handler is not paced.
     turns: Option<Paced>,
-    /// What was read, and waits for the pacer's turn.
+    /// A frame that was read, and waits for the pacer's turn.
     held: Option<Result<Piece, axum::Error>>,
 }
 
@@ -95,7 +95,7 @@ impl Upload {
 
     /// Counts the request by its first frame, before its handler has a turn. HTTP/2 buffers the
     /// other frames meanwhile, and thousands of connections may do so.
-    pub(super) fn count_early(&mut self, cx: &mut Context<'_>) -> Result<(), Refusal> {
+    pub(super) fn count_early(&mut self, cx: &mut Context<'_>) -> Result<(), Overloaded> {
         if self.held.is_none()
             && !self.body.is_end_stream()
             && let Poll::Ready(first) = self.poll_counted(cx)
@@ -111,28 +111,28 @@ impl Upload {
             // It counts only until it is decoded.
             (true, _) => 1,
             // Nodes send long lists of small items, which grow in decoding.
-            (false, true) => DECODED_COPIES as usize,
+            (false, true) => DECODED_COPIES,
             // As it arrived, and decoded.
             (false, false) => 2,
         }
     }
 
     /// Returns the size of the largest message that this piece completes.
-    fn count(&mut self, data: &[u8]) -> Result<usize, Refusal> {
+    fn count(&mut self, data: &[u8]) -> Result<usize, Overloaded> {
         let completed = self.size.note(data, self.body.size_hint().lower() as usize);
         let mut bytes = self.size.largest();
-        if self.is_stream && bytes >= SMALL_BYTES {
+        if self.is_stream && bytes >= SMALL_REQUEST_BYTES {
             bytes = self.size.arriving();
             // The decoder keeps its buffer until the stream ends, so only the memory in use shows it.
             let current = bytes.max(completed).min(MESSAGE_BYTES_MAX);
-            if current >= SMALL_BYTES {
-                self.intake.update(|it| it.check_decoding(current))?;
+            if current >= SMALL_REQUEST_BYTES {
+                (self.intake).update(|intake| intake.check(Use::Decoding(current)))?;
             }
             if completed > 0 && self.deadline.take().is_some() {
                 self.intake.clear();
             }
         }
-        if bytes >= SMALL_BYTES {
+        if bytes >= SMALL_REQUEST_BYTES {
             if !self.body.is_end_stream() && self.deadline.is_none() {
                 self.deadline = Some(Box::pin(tokio::time::sleep(UPLOAD_TIMEOUT)));
             }
@@ -157,7 +157,7 @@ impl Upload {
             match self.count(frame.data_ref().map_or(&[], |it| it)) {
                 Ok(completed) => Ok((frame, completed)),
                 // A stream's client gets this status. For other calls the meter answers.
-                Err(refusal) => Err(axum::Error::new(etcd::of_refused_stream(refusal))),
+                Err(refused) => Err(axum::Error::new(refusal::of_stream(refused))),
             }
         }))
     }

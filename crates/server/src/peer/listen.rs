@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use futures_util::StreamExt;
 use quorate_consensus::Message;
+use quorate_replica::admission::Use;
 use quorate_replica::{Input, Lane, PeerMessage};
 use quorate_types::{ConfigEpoch, FeatureLevel, ReplicaId};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -357,7 +358,7 @@ impl Shared {
         };
         let is_witness = self.members.borrow().configuration.is_witness(peer);
         let has_more = entries.last().is_some_and(|it| it.index < end.index);
-        if !(is_witness && has_more && self.peers.memory.is_tight()) {
+        if !(is_witness && has_more) || self.peers.memory.allows(Use::Recovery) {
             return false;
         }
         self.inbox.status().await.is_some_and(|it| it.will_free_log)

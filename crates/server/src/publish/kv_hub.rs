@@ -10,6 +10,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use quorate_replica::admission::Work;
 use quorate_replica::{KvStreamId, KvWatchLimits, KvWatchRefusal, KvWatchSpec, KvWatches};
 use quorate_types::Principal;
 use tokio::sync::Notify;
@@ -161,7 +162,8 @@ impl KvHub {
                 if newest.state.kv().own_compacted() <= watches.dispatched() + 1 {
                     self.release(std::mem::replace(&mut version, newest));
                 }
-                watches.note_room(self.admission.room().max(ROOM_BYTES_MIN));
+                let room = self.admission.memory.ledger().room(Work::Events);
+                watches.note_room(room.max(ROOM_BYTES_MIN));
                 watches.dispatch(version.state.kv(), woken)
             };
             for waker in woken.drain(..) {
@@ -276,10 +278,10 @@ mod tests {
     use quorate_replica::KvNotice;
 
     use super::*;
-    use crate::admission::Budget;
     use crate::admission::memory::Memory;
     use crate::admission::read_ahead::ReadAhead;
     use crate::etcd::space::{Space, put};
+    use quorate_replica::admission::Budget;
 
     fn range(key: &str, end: &str) -> KeyRange {
         KeyRange {

@@ -238,7 +238,7 @@ impl SnapshotWorker {
 
 fn decode_within_memory(from: &mut dyn Read) -> Result<(SnapshotMeta, State), ChunkError> {
     let mut from = WithinMemory::new(from);
-    quorate_codec::read_snapshot(&mut from).map_err(|error| match from.is_tight() {
+    quorate_codec::read_snapshot(&mut from).map_err(|error| match from.is_refused {
         true => ChunkError::NoMemory,
         false => ChunkError::Broken(ErrorChain(&error).to_string()),
     })

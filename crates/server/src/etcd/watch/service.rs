@@ -13,6 +13,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, Empty, Stream, StreamExt};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
+use quorate_replica::admission::{BULK_ANSWER_BYTES, Use, Work};
 use quorate_wire::SmallBuffers;
 use quorate_wire::etcd::etcdserverpb as pb;
 use tonic::body::Body;
@@ -23,7 +24,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Answers;
 use super::answer::{Answer, Pieces};
-use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, Intake, answer_copies};
+use crate::admission::{Admission, Counted, Intake, answer_copies};
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
 use crate::publish::kv_hub::reader::MEMORY_WAIT_MAX;
 
@@ -109,11 +110,11 @@ impl Mailbox {
 async fn reserve_json(admission: &Admission, answer: &Answer) -> Result<Option<Counted>, Status> {
     let (bytes, began) = (answer.json_memory(), Instant::now());
     loop {
-        if let Ok(reserved) = admission.reserve(bytes) {
+        if let Ok(reserved) = admission.reserve(Use::Reservation(bytes)) {
             return Ok(reserved);
         }
         let is_late = bytes > BULK_ANSWER_BYTES && began.elapsed() > MEMORY_WAIT_MAX;
-        if is_late || bytes > admission.room().max(BULK_ANSWER_BYTES) {
+        if is_late || bytes > admission.memory.ledger().room(Work::Read) {
             return Err(Status::resource_exhausted(format!(
                 "quorate: these events need {} MiB of memory as JSON, more than this server has \
                  left; watch again with `fragment`",

@@ -4,13 +4,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use quorate_replica::admission::{Budget, Use, Work};
 use quorate_replica::{KvCatchUp, KvCaught, KvNotice};
 use quorate_types::Principal;
 
 use super::{KvHub, KvStream};
+use crate::admission::Intake;
 use crate::admission::read_ahead::ReadAhead;
 use crate::admission::turn::Turn;
-use crate::admission::{Budget, Intake};
 
 /// How long a watch waits for the memory that a large revision's events take. Then it ends.
 pub(crate) const MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -155,10 +156,10 @@ fn scan_large(hub: &KvHub, mut catch_up: KvCatchUp, budget: &ReadAhead, may_give
     let mut reserve = |room| {
         let bytes = catch_up.fit(store, revision, room);
         (budget.check(bytes)).map_err(|_| Scan::NoRoom { bytes })?;
-        admission.reserve(bytes).map_err(|_| Scan::TooLarge)
+        (admission.reserve(Use::Reservation(bytes))).map_err(|_| Scan::TooLarge)
     };
     // If the events of all watches do not fit, try only the watch that is furthest behind.
-    match reserve(admission.room()).or_else(|_| reserve(0)) {
+    match reserve(admission.memory.ledger().room(Work::Events)).or_else(|_| reserve(0)) {
         Ok(_reserved) => settle(hub, catch_up.scan(store), budget),
         Err(Scan::TooLarge) if may_give_up => {
             tracing::warn!(

@@ -5,8 +5,10 @@
 ///
 /// A server refuses its own clients before it asks its peers to do the same. So a flood of reads
 /// at one server stops no small writes at the others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Pressure {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Pressure {
+    /// Nothing is refused for this level alone.
+    #[default]
     None = 0,
     /// Slowly read streams are reset.
     Half = 50,
@@ -26,6 +28,9 @@ pub(super) enum Pressure {
 }
 
 impl Pressure {
+    /// The levels that servers report to each other. A report is an index into this list.
+    pub const REPORTED: [Self; 4] = [Self::None, Self::Half, Self::Tight, Self::Full];
+
     const HIGHEST_FIRST: [Self; 7] = [
         Self::AtLimit,
         Self::Full,
@@ -36,34 +41,20 @@ impl Pressure {
         Self::Half,
     ];
 
-    pub(super) fn percent(self) -> u64 {
+    /// The percentage of the limit at which this level begins.
+    #[must_use]
+    pub fn percent(self) -> u64 {
         self as u64
     }
 
-    /// Whether a backup must give up its old version of the state. Only a rise since it `began`
-    /// counts below the last level, so that a full server can still be backed up.
-    pub(super) fn ends_backup(self, began: Self) -> bool {
-        self > began.clamp(Self::Critical, Self::Full)
+    /// The index of the highest [reported](Self::REPORTED) level that this one includes.
+    #[must_use]
+    pub fn report(self) -> usize {
+        (Self::REPORTED.iter().rposition(|level| *level <= self)).unwrap_or(0)
     }
 
     pub(super) fn at_percent(percent: u64) -> Self {
         let mut levels = Self::HIGHEST_FIRST.into_iter();
-        (levels.find(|it| percent >= it.percent())).unwrap_or(Self::None)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_backup_ends_at_the_next_level_from_87_percent() {
-        let end_of = |began| {
-            (0..100).find(|it| Pressure::at_percent(*it).ends_backup(Pressure::at_percent(began)))
-        };
-        assert_eq!(
-            [10, 82, 88, 91, 95].map(end_of),
-            [87, 87, 90, 93, 93].map(Some)
-        );
+        (levels.find(|level| percent >= level.percent())).unwrap_or(Self::None)
     }
 }
