@@ -15,7 +15,6 @@ use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use quorate_replica::Refusal;
 use quorate_replica::admission::{Budget, COUNTED_BYTES, Use};
 
-use super::kind::{Kind, streams_requests};
 use super::pacer::{Lane, Paced, Pacers, Running};
 use super::refusal;
 pub(crate) use super::upload::SharedIntake;
@@ -24,6 +23,7 @@ use crate::access;
 use crate::admission::backlog::{BACKLOG, Backlog, Queued};
 use crate::admission::footprint::Footprint;
 use crate::admission::{Admission, Counted, Intake, Overloaded};
+use crate::policy::{Kind, Policy, Tag};
 
 /// What an open stream of keep-alives takes.
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
@@ -63,14 +63,14 @@ impl Meter {
     /// Passes a call to `handler`, unless it is refused.
     pub(super) async fn serve<F: Future<Output = Response<Body>> + Send + 'static>(
         self: Arc<Self>,
-        kind: Kind,
+        policy: &'static Policy,
         mut request: Request<Incoming>,
         handler: impl FnOnce(Request<Body>) -> F,
     ) -> Response<Body> {
+        let (kind, is_stream) = (policy.kind, policy.has(Tag::StreamsRequests));
         let is_grpc = access::is_grpc(request.headers());
         let is_resumed = matches!(kind, Kind::Stream | Kind::KeepAlive);
         let refuse = |refused| refusal::response(refused, is_resumed, is_grpc);
-        let is_stream = streams_requests(request.uri().path());
         let intake = match self.begin(kind, is_stream) {
             Ok(intake) => SharedIntake::new(intake),
             Err(refusal) => return refuse(refusal),
