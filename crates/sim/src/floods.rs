@@ -1,23 +1,27 @@
 //! A fourth world: floods of writes against three servers' admission
 //! (docs/internals/simulation.md#floods).
 //!
-//! Costs, queues, overload and the mode are the shipping code. The log is one queue that takes time
-//! by its own measure. The checks see only what callers waited, and the mode that operators saw.
+//! Costs, queues, the ledger of memory, overload and the mode are the shipping code. The log is one
+//! queue that takes time by its own measure. The checks see only what callers waited or were told,
+//! whether a server outgrew its memory, and the mode that operators saw.
+
+mod memory;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fastrand::Rng;
-use quorate_coord::kv::{KvOp, Put};
+use quorate_coord::kv::{DeleteRange, KvOp, Put};
 use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, RequestKey, State};
 use quorate_replica::admission::{
-    Class, FairQueue, Flow, Source, Strain, Ticket, WriteCost, wait_limit,
+    Class, FairQueue, Flow, Source, Strain, Ticket, Use, Work, WriteCost, wait_limit,
 };
 use quorate_types::{
     ClusterMode, ClusterTime, ContractVersion, GroupName, Principal, ReplicaId, Revision,
     SessionId, SessionKey, Term, Time, TraceId, WallTime,
 };
 
+use self::memory::{Memory, READING_US, REPORT_US};
 use crate::checkers::{Verdict, Violation};
 use crate::stores::Counts;
 
@@ -31,14 +35,24 @@ const QUIET_MAX_US: u64 = 300 * MS;
 const RECOVERY_MAX_US: u64 = 10_000 * MS;
 /// The caller that writes ten times a second.
 const QUIET: usize = 0;
+/// Under a memory limit, the caller that deletes a key ten times a second.
+const DELETER: usize = 1;
+/// A small write may be refused only if some server has lately been this full.
+const CROWDED_PERCENT: u64 = 79;
+const CROWDED_US: u64 = 500 * MS;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 5] = [
+pub const EXPECTED: [&str; 10] = [
     "vital entries",
     "quiet writes",
     "refusals",
     "degraded modes",
     "servers lost while degraded",
+    "writes refused for memory",
+    "writes refused for a peer's memory",
+    "quiet writes refused for memory",
+    "deletions while writes are refused",
+    "answers refused for memory",
 ];
 
 enum Event {
@@ -48,6 +62,11 @@ enum Event {
     Applied(usize),
     Reported(Box<Command>),
     Look,
+    /// A client asks a server for an answer of this size.
+    Read(usize, u64),
+    /// It has read the answer.
+    Sent(usize, u64),
+    Measure,
 }
 
 /// A client with one request under way.
@@ -55,12 +74,14 @@ struct Caller {
     server: usize,
     flow: Flow,
     bytes: u64,
+    is_put: bool,
     cost: WriteCost,
     asked_us: u64,
 }
 
 struct Server {
     classes: [(FairQueue<usize>, Strain); Class::ALL.len()],
+    memory: Memory,
     is_lost: bool,
 }
 
@@ -80,6 +101,9 @@ struct World {
     suffered_us: Option<(u64, u64)>,
     answered_us: u64,
     mode_changes: u32,
+    has_memory_limit: bool,
+    /// When a server last had [`CROWDED_PERCENT`] of its memory in use.
+    crowded_us: Option<u64>,
     counts: Counts,
     traces: bool,
 }
@@ -112,45 +136,76 @@ fn withdrawal(groups: usize) -> Command {
     Command::Withdraw { session, groups }
 }
 
-/// Runs one seed.
+/// Runs one seed: a flood without a memory limit, then one with a limit.
 #[must_use]
 pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
-    let mut random = Rng::with_seed(seed);
-    let server = |_| Server {
-        classes: Class::ALL.map(|it| {
-            (
-                FairQueue::new(it.capacity(2, Duration::ZERO)),
-                Strain::default(),
-            )
-        }),
-        is_lost: false,
-    };
-    let mut world = World {
-        now_us: 0,
-        queue: BTreeMap::new(),
-        queued: 0,
-        state: State::new(),
-        servers: (0..SERVERS).map(server).collect(),
-        callers: Vec::new(),
-        bytes_per_us: random.u64(40..200),
-        log_free_us: 0,
-        flood_until_us: random.u64(8_000..15_000) * MS,
-        suffered_us: None,
-        answered_us: 0,
-        mode_changes: 0,
-        counts: Counts::new(),
-        traces,
-        random,
-    };
-    let verdict = world.play();
+    let mut world = World::new(Rng::with_seed(seed), Counts::new(), traces);
+    let mut verdict = world.play();
+    if verdict.is_ok() {
+        world = World::new(world.random, world.counts, traces);
+        world.limit_memory();
+        verdict = world.play();
+    }
     (world.counts, verdict.err())
 }
 
 impl World {
+    fn new(mut random: Rng, counts: Counts, traces: bool) -> Self {
+        let queue = |class: Class| FairQueue::new(class.capacity(2, Duration::ZERO));
+        let server = |_| Server {
+            classes: Class::ALL.map(|class| (queue(class), Strain::default())),
+            memory: Memory::default(),
+            is_lost: false,
+        };
+        Self {
+            now_us: 0,
+            queue: BTreeMap::new(),
+            queued: 0,
+            state: State::new(),
+            servers: (0..SERVERS).map(server).collect(),
+            callers: Vec::new(),
+            bytes_per_us: random.u64(40..200),
+            log_free_us: 0,
+            flood_until_us: random.u64(8_000..15_000) * MS,
+            suffered_us: None,
+            answered_us: 0,
+            mode_changes: 0,
+            has_memory_limit: false,
+            crowded_us: None,
+            counts,
+            traces,
+            random,
+        }
+    }
+
+    /// Gives all servers the same limit, and in some worlds one of them clients that read slowly.
+    fn limit_memory(&mut self) {
+        let limit = self.random.u64(512..2_048) << 20;
+        for server in &mut self.servers {
+            server.memory = Memory::with_limit(limit, &mut self.random);
+        }
+        self.has_memory_limit = true;
+        self.at(0, Event::Measure);
+        if self.random.bool() {
+            let (server, bytes) = (
+                self.random.usize(..SERVERS),
+                self.random.u64(1..3_000) << 10,
+            );
+            for _ in 0..4_000 {
+                let at_us = FLOOD_FROM_US + self.random.u64(..500 * MS);
+                self.at(at_us, Event::Read(server, bytes));
+            }
+        }
+    }
+
     fn play(&mut self) -> Verdict {
         let level = FEATURE_LEVEL_MAX;
         self.apply(Command::RaiseFeatureLevel { level });
         self.add_callers(1, &put(10), 0);
+        if self.has_memory_limit {
+            let op = KvOp::DeleteRange(DeleteRange::default());
+            self.add_callers(1, &Command::Kv { caller: None, op }, 0);
+        }
         for _ in 0..self.random.u8(1..=3) {
             let random = &mut self.random;
             let (count, command) = match random.u8(..4) {
@@ -171,13 +226,20 @@ impl World {
         while let Some(((at_us, _), event)) = self.queue.pop_first() {
             self.now_us = at_us;
             match event {
-                Event::Ask(caller) => self.on_ask(caller),
+                Event::Ask(caller) => self.on_ask(caller)?,
                 Event::GiveUp(caller, ticket) => self.on_give_up(caller, ticket)?,
                 Event::Applied(caller) => self.on_applied(caller)?,
                 Event::Reported(command) => self.on_reported(*command)?,
                 Event::Look if at_us > self.flood_until_us + 2 * RECOVERY_MAX_US => break,
                 Event::Look => self.on_look()?,
+                Event::Read(server, bytes) => self.on_read(server, bytes),
+                Event::Sent(server, bytes) => {
+                    self.servers[server].memory.unsent -= bytes;
+                    self.at(at_us + MS, Event::Read(server, bytes));
+                }
+                Event::Measure => self.on_measure(),
             }
+            self.check_memory()?;
         }
         Ok(())
     }
@@ -199,6 +261,13 @@ impl World {
                 server: at % servers,
                 flow: flow.clone(),
                 bytes,
+                is_put: matches!(
+                    command,
+                    Command::Kv {
+                        op: KvOp::Put(_),
+                        ..
+                    }
+                ),
                 cost,
                 asked_us: 0,
             });
@@ -229,52 +298,181 @@ impl World {
         &mut self.servers[*server].classes[cost.class as usize]
     }
 
-    fn on_ask(&mut self, caller: usize) {
+    fn memory_of(&mut self, caller: usize) -> &mut Memory {
+        &mut self.servers[self.callers[caller].server].memory
+    }
+
+    fn on_ask(&mut self, caller: usize) -> Verdict {
         let Caller {
             server, flow, cost, ..
         } = &self.callers[caller];
         if self.now_us >= self.flood_until_us || self.servers[*server].is_lost {
-            return;
+            return Ok(());
         }
         let (flow, cost) = (flow.clone(), cost.cost);
         self.callers[caller].asked_us = self.now_us;
+        if !self.fits(caller) {
+            return self.refuse(caller);
+        }
+        self.memory_of(caller).requests += cost.bytes;
         let ticket = self.class_of(caller).0.push(flow, cost, caller);
-        self.dispatch(caller);
+        let bytes_max = self.memory_of(caller).ledger().room(Work::Waiting) as u64;
+        // Without a limit the queues stay long, which tests their order.
+        while self.has_memory_limit
+            && let Some(shed) = self.class_of(caller).0.shed(bytes_max)
+        {
+            self.free_request(shed);
+            self.refuse(shed)?;
+        }
         let limit = wait_limit(Some(Duration::from_secs(5)));
+        self.dispatch(caller)?;
         self.at(
             self.now_us + limit.as_micros() as u64,
             Event::GiveUp(caller, ticket),
         );
+        Ok(())
+    }
+
+    /// Asks the ledger of the caller's server.
+    fn fits(&mut self, caller: usize) -> bool {
+        let wanted = Use::Write(self.callers[caller].cost);
+        let mut ledger = self.memory_of(caller).ledger();
+        if ledger.allows(wanted) {
+            return true;
+        }
+        ledger.peer = Default::default();
+        self.count(if ledger.allows(wanted) {
+            "writes refused for a peer's memory"
+        } else {
+            "writes refused for memory"
+        });
+        false
+    }
+
+    fn free_request(&mut self, caller: usize) {
+        self.memory_of(caller).requests -= self.callers[caller].cost.cost.bytes;
     }
 
     /// Admits what fits in a caller's queue.
-    fn dispatch(&mut self, beside: usize) {
+    fn dispatch(&mut self, beside: usize) -> Verdict {
         while let Some(caller) = self.class_of(beside).0.pop() {
             let (now, waited_us) = (self.now(), self.now_us - self.callers[caller].asked_us);
             (self.class_of(caller).1).note(now, Some(Duration::from_micros(waited_us)));
-            let applied_us = self.append(self.callers[caller].bytes);
-            self.at(applied_us, Event::Applied(caller));
+            if self.fits(caller) {
+                let applied_us = self.append(self.callers[caller].bytes);
+                self.at(applied_us, Event::Applied(caller));
+            } else {
+                self.give_back(caller);
+                self.refuse(caller)?;
+            }
         }
+        Ok(())
+    }
+
+    fn give_back(&mut self, caller: usize) {
+        let cost = self.callers[caller].cost.cost;
+        self.class_of(caller).0.give_back(cost);
+        self.free_request(caller);
     }
 
     fn on_give_up(&mut self, caller: usize, ticket: Ticket) -> Verdict {
-        let now = self.now();
-        let (queue, strain) = self.class_of(caller);
-        if queue.remove(ticket).is_none() {
+        if self.class_of(caller).0.remove(ticket).is_none() {
             return Ok(());
         }
-        strain.note(now, None);
         self.count("refusals");
-        self.dispatch(caller);
+        self.free_request(caller);
+        self.dispatch(caller)?;
+        self.refuse(caller)
+    }
+
+    fn refuse(&mut self, caller: usize) -> Verdict {
+        let now = self.now();
+        self.class_of(caller).1.note(now, None);
+        if self.is_deleter(caller) {
+            return broken("deletions_pass", "a small deletion was refused".into());
+        }
+        if caller == QUIET {
+            if !self.is_crowded() {
+                let what = "a quiet write was refused, although all servers have memory left";
+                return broken("quiet_callers_pass", what.into());
+            }
+            self.count("quiet writes refused for memory");
+        }
         let retry_us = self.random.u64(100..500) * MS;
         self.answer(caller, retry_us)
     }
 
+    fn is_deleter(&self, caller: usize) -> bool {
+        self.has_memory_limit && caller == DELETER
+    }
+
+    fn is_crowded(&self) -> bool {
+        (self.crowded_us).is_some_and(|at_us| self.now_us <= at_us + CROWDED_US)
+    }
+
+    /// Every server stores what one has admitted.
     fn on_applied(&mut self, caller: usize) -> Verdict {
-        let cost = self.callers[caller].cost.cost;
-        self.class_of(caller).0.give_back(cost);
-        self.dispatch(caller);
-        self.answer(caller, if caller == QUIET { 100 * MS } else { MS })
+        if self.callers[caller].is_put {
+            for server in &mut self.servers {
+                server.memory.stored += self.callers[caller].bytes;
+            }
+        }
+        self.give_back(caller);
+        self.dispatch(caller)?;
+        let small_put = Use::Write(self.callers[QUIET].cost);
+        if self.is_deleter(caller) && !self.memory_of(caller).ledger().allows(small_put) {
+            self.count("deletions while writes are refused");
+        }
+        let is_quiet = caller == QUIET || self.is_deleter(caller);
+        self.answer(caller, if is_quiet { 100 * MS } else { MS })
+    }
+
+    /// The client takes seconds to read an answer.
+    fn on_read(&mut self, index: usize, bytes: u64) {
+        let (now, server) = (self.now(), &mut self.servers[index]);
+        if self.now_us >= self.flood_until_us || server.is_lost {
+            return;
+        }
+        self.answered_us = self.now_us;
+        if server.memory.ledger().allows(Use::Answer(bytes as usize)) {
+            server.memory.unsent += bytes;
+            let sent_us = self.now_us + self.random.u64(1_000..4_000) * MS;
+            self.at(sent_us, Event::Sent(index, bytes));
+        } else {
+            server.classes[Class::RangeReads as usize].1.note(now, None);
+            self.count("answers refused for memory");
+            let retry_us = self.now_us + self.random.u64(100..500) * MS;
+            self.at(retry_us, Event::Read(index, bytes));
+        }
+    }
+
+    fn on_measure(&mut self) {
+        self.at(self.now_us + READING_US, Event::Measure);
+        for server in &mut self.servers {
+            server.memory.take_reading();
+        }
+        if self.now_us.is_multiple_of(REPORT_US) {
+            for index in 0..SERVERS {
+                let peers = (self.servers.iter().enumerate())
+                    .filter(|(other, server)| *other != index && !server.is_lost);
+                let highest = peers.map(|(_, server)| server.memory.report()).max();
+                (self.servers[index].memory).note_report(highest.unwrap_or_default());
+            }
+        }
+    }
+
+    /// The kernel kills a server at its limit.
+    fn check_memory(&mut self) -> Verdict {
+        let running = self.servers.iter().filter(|server| !server.is_lost);
+        match running.map(|server| server.memory.percent()).max() {
+            Some(100..) => {
+                let what = "a server has outgrown its memory limit";
+                return broken("servers_outlive_floods", what.into());
+            }
+            Some(CROWDED_PERCENT..) => self.crowded_us = Some(self.now_us),
+            _ => {}
+        }
+        Ok(())
     }
 
     fn answer(&mut self, caller: usize, pause_us: u64) -> Verdict {
@@ -343,7 +541,9 @@ impl World {
             return broken("vital_entries_are_fast", format!("one took {took_us} us"));
         }
         for index in 0..SERVERS {
-            let Server { classes, is_lost } = &self.servers[index];
+            let Server {
+                classes, is_lost, ..
+            } = &self.servers[index];
             let is_overloaded = classes.iter().any(|(_, it)| it.is_overloaded(self.now()));
             let (server, why) = (ReplicaId(index as u64 + 1), is_overloaded.then(String::new));
             let due = (self.state.overload()).due_report(
