@@ -229,7 +229,7 @@ fn is_vital(command: &Command) -> bool {
 /// How long a request may wait: at most half of its deadline, so that it can still finish.
 #[must_use]
 pub fn wait_limit(timeout: Option<Duration>) -> Duration {
-    timeout.map_or(WAIT_MAX, |it| WAIT_MAX.min(it / 2))
+    timeout.map_or(WAIT_MAX, |timeout| WAIT_MAX.min(timeout / 2))
 }
 
 /// The first and the last long wait of a class's latest overload.
@@ -239,7 +239,7 @@ pub struct Strain(Option<(Time, Time)>);
 impl Strain {
     /// A request was admitted after this long, or with `None` was refused.
     pub fn note(&mut self, now: Time, waited: Option<Duration>) {
-        if waited.is_none_or(|it| it >= WAIT_LONG) {
+        if waited.is_none_or(|waited| waited >= WAIT_LONG) {
             let began = self.spell(now).map_or(now, |(began, _)| began);
             self.0 = Some((began, now));
         }
@@ -326,7 +326,9 @@ mod tests {
     fn slow_writes_shrink_the_window_unless_distance_explains_them() {
         let settled = |window, times_ms: [u64; 2]| {
             let [time, round_trip] = times_ms.map(Duration::from_millis);
-            (0..100_000).fold(window, |it, _| next_write_window(it, time, round_trip))
+            (0..100_000).fold(window, |window, _| {
+                next_write_window(window, time, round_trip)
+            })
         };
         assert_eq!(settled(512 << 10, [100, 0]), 128 << 10);
         assert_eq!(settled(128 << 10, [10, 0]), 512 << 10);

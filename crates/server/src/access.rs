@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use crate::api::ApiState;
+use crate::context::CallContext;
 use crate::policy::Needs::{Admin, Nothing, Role, User};
 use crate::policy::{Policy, Tag};
 use crate::{etcd, witness};
@@ -79,8 +80,9 @@ pub(crate) async fn admit(
         Err(Refused::Stranger | Refused::BadToken | Refused::Denied(_))
             if shows_credentials(request) && witness::refusal(api).is_none() =>
         {
+            let context = CallContext::of(request.extensions());
             let current = async {
-                let index = api.read_index().await.ok()?;
+                let index = api.read_index(context).await.ok()?;
                 Some(api.publisher.reached(index, Revision::ZERO).await)
             };
             if !matches!(timeout(CONFIRM_TIMEOUT, current).await, Ok(Some(_))) {

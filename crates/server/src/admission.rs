@@ -1,7 +1,8 @@
 //! Lets requests wait for their turn, by the rules of [`quorate_replica::admission`].
 //!
 //! Requests wait instead of being refused at once, since a refused client sends again, which costs
-//! more than the wait.
+//! more than the wait. What does not fit in memory is refused at once, by [`Admission::check`]
+//! (docs/internals/admission.md).
 
 pub(crate) mod backlog;
 pub(crate) mod blocking;
@@ -39,10 +40,10 @@ use quorate_replica::admission::{
 use quorate_types::Principal;
 use tokio::sync::oneshot;
 
-use self::backlog::BACKLOG;
+use self::backlog::Backlog;
 use self::footprint::Footprints;
 use self::heaviest::Heaviest;
-pub(crate) use self::intake::Intake;
+pub(crate) use self::intake::{Intake, SharedIntake, WeakIntake};
 use self::memory::Memory;
 use self::slow_streams::SlowStreams;
 use self::witness_log::WitnessLog;
@@ -60,7 +61,7 @@ const CATCH_UP_PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
 
 pub(crate) static PROCESSORS: LazyLock<usize> =
-    LazyLock::new(|| std::thread::available_parallelism().map_or(1, |it| it.get()));
+    LazyLock::new(|| std::thread::available_parallelism().map_or(1, |count| count.get()));
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no holder of this lock panics")
@@ -87,7 +88,7 @@ impl From<Overloaded> for Refusal {
 }
 
 /// What admission knows about a call beside its content.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
     pub(crate) source: Source,
     pub(crate) timeout: Option<Duration>,
@@ -96,45 +97,42 @@ pub(crate) struct Origin {
     pub(crate) retry_age_ms: Option<u64>,
 }
 
-/// How many times the usual memory the current call's answer takes. The gateway decodes it again,
-/// and writes it as text.
-pub(crate) fn answer_copies() -> usize {
-    match ORIGIN.try_get().is_ok_and(|it| it.is_json) {
-        true => 5,
-        false => 1,
-    }
+impl Origin {
+    /// That of the server's own work.
+    pub(crate) const SERVER: Self = Self {
+        source: Source::Server,
+        timeout: None,
+        is_json: false,
+        retry_age_ms: None,
+    };
 }
 
-tokio::task_local! {
-    /// Set while a client's call is served. The API's released `Caller` cannot get more fields.
-    pub(crate) static ORIGIN: Origin;
-}
-
-/// Whose share a call uses. Without access control, only the key space knows users of passwords.
+/// The user whose share of the capacity a call uses. Without access control, only the key space
+/// knows users of passwords.
 pub(crate) fn sharer(user: Option<&KvCaller>, principal: &Principal) -> Principal {
-    let user = user.filter(|it| it.user != principal.as_str());
-    (user.and_then(|it| Principal::new(&it.user).ok())).unwrap_or_else(|| principal.clone())
+    let user = user.filter(|caller| caller.user != principal.as_str());
+    (user.and_then(|caller| Principal::new(&caller.user).ok())).unwrap_or_else(|| principal.clone())
 }
 
 /// One class's capacity and queue.
-struct Share {
+struct ClassQueue {
     class: Class,
     queue: Mutex<FairQueue<oneshot::Sender<()>>>,
-    /// That of the farthest peer.
+    /// The round trip to the farthest peer.
     round_trip_us: AtomicU64,
     strain: Mutex<Strain>,
     waiting: Gauge,
     waited: Histogram,
 }
 
-impl Share {
+impl ClassQueue {
     fn lock(&self) -> MutexGuard<'_, FairQueue<oneshot::Sender<()>>> {
         lock(&self.queue)
     }
 
-    /// The seat for capacity that the queue has granted.
-    fn seat(self: &Arc<Self>, cost: Cost) -> Seat {
-        Seat {
+    /// The permit for capacity that the queue has granted.
+    fn permit(self: &Arc<Self>, cost: Cost) -> Permit {
+        Permit {
             share: Arc::clone(self),
             cost,
             since: Instant::now(),
@@ -142,11 +140,11 @@ impl Share {
     }
 
     /// `None` if the request has to wait.
-    fn try_seat(self: &Arc<Self>, cost: Cost) -> Option<Seat> {
-        self.lock().try_take(cost).then(|| self.seat(cost))
+    fn try_permit(self: &Arc<Self>, cost: Cost) -> Option<Permit> {
+        self.lock().try_take(cost).then(|| self.permit(cost))
     }
 
-    /// Admits what fits.
+    /// Admits the waiters that fit.
     fn dispatch(&self, queue: &mut FairQueue<oneshot::Sender<()>>) {
         while let Some(waker) = queue.pop() {
             // A receiver lives until its waiter has left the queue.
@@ -157,19 +155,19 @@ impl Share {
 }
 
 /// Capacity that is given back when this is dropped.
-pub(crate) struct Seat {
-    share: Arc<Share>,
+pub(crate) struct Permit {
+    share: Arc<ClassQueue>,
     cost: Cost,
     since: Instant,
 }
 
-impl Seat {
+impl Permit {
     pub(crate) fn class(&self) -> Class {
         self.share.class
     }
 }
 
-impl Drop for Seat {
+impl Drop for Permit {
     fn drop(&mut self) {
         let mut queue = self.share.lock();
         queue.give_back(self.cost);
@@ -212,7 +210,7 @@ impl Drop for Counted {
 
 /// A place in a queue. A call that is cancelled leaves it, even if it was admitted meanwhile.
 struct Waiting<'a> {
-    share: &'a Share,
+    share: &'a ClassQueue,
     ticket: Ticket,
     cost: Cost,
     admitted: oneshot::Receiver<()>,
@@ -229,7 +227,7 @@ impl Drop for Waiting<'_> {
 }
 
 pub(crate) struct Admission {
-    shares: [Arc<Share>; Class::ALL.len()],
+    classes: [Arc<ClassQueue>; Class::ALL.len()],
     pub(crate) memory: Arc<Memory>,
     pub(crate) footprints: Arc<Footprints>,
     pub(crate) slow_streams: Arc<SlowStreams>,
@@ -244,9 +242,9 @@ pub(crate) struct Admission {
 
 impl Admission {
     pub(crate) fn new(metrics: Arc<Metrics>, memory: Arc<Memory>) -> Self {
-        let shares = Class::ALL.map(|class| {
+        let classes = Class::ALL.map(|class| {
             let (waiting, waited) = metrics.admission(class.name());
-            Arc::new(Share {
+            Arc::new(ClassQueue {
                 class,
                 queue: Mutex::new(FairQueue::new(class.capacity(*PROCESSORS, Duration::ZERO))),
                 round_trip_us: AtomicU64::new(0),
@@ -256,7 +254,7 @@ impl Admission {
             })
         });
         Self {
-            shares,
+            classes,
             footprints: Footprints::new(Arc::clone(&memory), Arc::clone(&metrics)),
             slow_streams: Arc::default(),
             memory,
@@ -270,14 +268,14 @@ impl Admission {
     }
 
     /// Notes the distance between the servers, which bounds the windows of writes.
-    fn resize(&self, round_trip: Duration) {
-        for share in &self.shares {
+    fn note_round_trip(&self, round_trip: Duration) {
+        for share in &self.classes {
             (share.round_trip_us).store(round_trip.as_micros() as u64, Ordering::Relaxed);
         }
     }
 
     fn round_trip(&self) -> Duration {
-        Duration::from_micros(self.shares[0].round_trip_us.load(Ordering::Relaxed))
+        Duration::from_micros(self.classes[0].round_trip_us.load(Ordering::Relaxed))
     }
 
     /// A new call has waited this long for its turn at the client port.
@@ -286,9 +284,14 @@ impl Admission {
     }
 
     /// Counts a client's request against its user's rate limit. The server's own have none.
-    pub(crate) fn check_rate(&self, state: &State, user: &str) -> Result<(), Overloaded> {
+    pub(crate) fn check_rate(
+        &self,
+        origin: &Origin,
+        state: &State,
+        user: &str,
+    ) -> Result<(), Overloaded> {
         let limits = &state.overload().rate_limits;
-        let Some(&per_second) = limits.get(user).filter(|_| ORIGIN.try_get().is_ok()) else {
+        let Some(&per_second) = limits.get(user).filter(|_| origin.source != Source::Server) else {
             return Ok(());
         };
         let mut buckets = lock(&self.buckets);
@@ -302,80 +305,87 @@ impl Admission {
         })
     }
 
-    /// Waits until a command may go to the log. Keep the seat until it is applied.
+    /// Waits until a command may go to the log. Keep the permit until it is applied.
     pub(crate) async fn admit_write(
         &self,
+        origin: &Origin,
         user: &Principal,
         write: WriteCost,
-    ) -> Result<Seat, Overloaded> {
+    ) -> Result<Permit, Overloaded> {
         let WriteCost { class, cost, .. } = write;
         self.check(Use::Write(write))?;
-        let seat = match self.shares[class as usize].try_seat(cost) {
-            Some(seat) => seat,
+        let permit = match self.classes[class as usize].try_permit(cost) {
+            Some(permit) => permit,
             None => {
                 // Boxed, or the future of every write would be larger.
-                let seat = Box::pin(self.wait_for_seat(class, user, cost)).await?;
+                let permit = Box::pin(self.wait_for_permit(origin, class, user, cost)).await?;
                 // Those ahead of it in the queue may have taken the memory.
-                self.check(Use::Write(write)).map(|()| seat)?
+                self.check(Use::Write(write)).map(|()| permit)?
             }
         };
-        let is_flood = || lock(&self.shares[class as usize].strain).is_overloaded(clock::now());
+        let is_flood = || lock(&self.classes[class as usize].strain).is_overloaded(clock::now());
         let is_paced = class == Class::BulkWrites && (cost.units > cost.bytes || is_flood());
         while is_paced
             && self.memory.lag.is_anywhere(Instant::now())
-            && seat.since.elapsed() < LAG_PAUSE_MAX
+            && permit.since.elapsed() < LAG_PAUSE_MAX
         {
             tokio::time::sleep(LAG_PAUSE_MAX / 50).await;
         }
-        Ok(seat)
+        Ok(permit)
     }
 
     /// Admits a write that releases a lock. Behind its own connection's requests it could be
     /// refused, and clients do not retry it. So it then waits in a queue of its own.
     pub(crate) async fn admit_release(
         &self,
+        mut origin: Origin,
         user: &Principal,
         cost: WriteCost,
-    ) -> Result<Seat, Overloaded> {
-        let mut origin = ORIGIN.try_get().unwrap_or_default();
+    ) -> Result<Permit, Overloaded> {
         if let Source::Connection(address) = origin.source
-            && (self.shares[cost.class as usize].lock()).has_waiters(user, origin.source)
+            && (self.classes[cost.class as usize].lock()).has_waiters(user, origin.source)
         {
             origin.source = Source::Releases(address.ip());
         }
-        ORIGIN.scope(origin, self.admit_write(user, cost)).await
+        self.admit_write(&origin, user, cost).await
     }
 
-    /// Waits until a range read or a list may run. Keep the seat until its answer is encoded.
+    /// Waits until a range read or a list may run. Keep the permit until its answer is encoded.
     /// A read with a deadline also waits for the earlier answers on its connection.
     pub(crate) async fn admit_read(
         &self,
+        origin: &Origin,
+        backlog: Option<&Backlog>,
         class: Class,
         user: &Principal,
-    ) -> Result<Seat, Overloaded> {
-        let (origin, began) = (ORIGIN.try_get().unwrap_or_default(), Instant::now());
-        let admit = || self.admit(class, user, Cost::READ);
-        let Some((timeout, backlog)) = origin.timeout.zip(BACKLOG.try_get().ok()) else {
+    ) -> Result<Permit, Overloaded> {
+        let began = Instant::now();
+        let admit = || self.admit(origin, class, user, Cost::READ);
+        let Some((timeout, backlog)) = origin.timeout.zip(backlog) else {
             return admit().await;
         };
-        let in_turn = async {
-            let mut seat = admit().await?;
+        let admitting = async {
+            let mut permit = admit().await?;
             while backlog.is_full() {
-                drop(seat);
+                drop(permit);
                 backlog.has_shrunk().await;
-                seat = admit().await?;
-                let strain = &self.shares[class as usize].strain;
+                permit = admit().await?;
+                let strain = &self.classes[class as usize].strain;
                 lock(strain).note(clock::now(), Some(began.elapsed()));
             }
-            Ok(seat)
+            Ok(permit)
         };
-        let admitted = tokio::time::timeout(timeout / 2, in_turn).await;
+        let admitted = tokio::time::timeout(timeout / 2, admitting).await;
         admitted.unwrap_or_else(|_| Err(self.refuse(class)))
     }
 
     /// Waits until a password may be hashed.
-    pub(crate) async fn admit_login(&self, user: &Principal) -> Result<Seat, Overloaded> {
-        self.admit(Class::Logins, user, Cost::READ).await
+    pub(crate) async fn admit_login(
+        &self,
+        origin: &Origin,
+        user: &Principal,
+    ) -> Result<Permit, Overloaded> {
+        self.admit(origin, Class::Logins, user, Cost::READ).await
     }
 
     /// Refuses a call if a use does not fit in memory.
@@ -394,17 +404,17 @@ impl Admission {
 
     /// Whether this caller's connection has streams that wait for a turn to catch up.
     fn waits_to_catch_up(&self, user: &Principal, source: Source) -> bool {
-        let queue = self.shares[Class::CatchUps as usize].lock();
+        let queue = self.classes[Class::CatchUps as usize].lock();
         queue.has_waiters(user, source)
     }
 
     /// Waits until a stream may catch up. It cannot be refused, so it lines up again after a pause.
     /// The pause grows, which gives most turns to those that can still finish in time.
-    async fn admit_catch_up(&self, user: &Principal) -> Seat {
+    async fn admit_catch_up(&self, origin: &Origin, user: &Principal) -> Permit {
         let mut pause = CATCH_UP_PAUSE_MIN;
         loop {
-            if let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await {
-                return seat;
+            if let Ok(permit) = self.admit(origin, Class::CatchUps, user, Cost::READ).await {
+                return permit;
             }
             tokio::time::sleep(pause).await;
             pause = CATCH_UP_PAUSE_MAX.min(pause * 2);
@@ -412,28 +422,35 @@ impl Admission {
     }
 
     fn refuse(&self, class: Class) -> Overloaded {
-        lock(&self.shares[class as usize].strain).note(clock::now(), None);
+        lock(&self.classes[class as usize].strain).note(clock::now(), None);
         self.metrics.refused_overloaded.increment(1);
         Overloaded::for_at_least(RETRY_PAUSE_MIN)
     }
 
-    async fn admit(&self, class: Class, user: &Principal, cost: Cost) -> Result<Seat, Overloaded> {
-        match self.shares[class as usize].try_seat(cost) {
-            Some(seat) => Ok(seat),
-            None => self.wait_for_seat(class, user, cost).await,
-        }
-    }
-
-    async fn wait_for_seat(
+    async fn admit(
         &self,
+        origin: &Origin,
         class: Class,
         user: &Principal,
         cost: Cost,
-    ) -> Result<Seat, Overloaded> {
-        let share = &self.shares[class as usize];
+    ) -> Result<Permit, Overloaded> {
+        match self.classes[class as usize].try_permit(cost) {
+            Some(permit) => Ok(permit),
+            None => self.wait_for_permit(origin, class, user, cost).await,
+        }
+    }
+
+    async fn wait_for_permit(
+        &self,
+        origin: &Origin,
+        class: Class,
+        user: &Principal,
+        cost: Cost,
+    ) -> Result<Permit, Overloaded> {
+        let share = &self.classes[class as usize];
         let Origin {
             source, timeout, ..
-        } = ORIGIN.try_get().unwrap_or_default();
+        } = *origin;
         let bytes_max = self.memory.ledger().room(Work::Waiting) as u64;
         let mut waiting = {
             let mut queue = share.lock();
@@ -453,16 +470,17 @@ impl Admission {
         let outcome = tokio::time::timeout(wait_limit(timeout), &mut waiting.admitted).await;
         let waited = began.elapsed();
         share.waited.record(waited);
-        if !outcome.is_ok_and(|it| it.is_ok()) {
+        if !outcome.is_ok_and(|woken| woken.is_ok()) {
             return Err(self.refuse(class));
         }
         lock(&share.strain).note(clock::now(), Some(waited));
-        Ok(share.seat(cost))
+        Ok(share.permit(cost))
     }
 
     /// The callers with the most waiting requests, the heaviest first.
     fn heaviest(&self) -> Vec<(Flow, usize)> {
-        let backlogs = (self.shares.iter()).flat_map(|it| Vec::from_iter(it.lock().backlogs()));
+        let backlogs =
+            (self.classes.iter()).flat_map(|share| Vec::from_iter(share.lock().backlogs()));
         lock(&self.heaviest).sample(backlogs, Instant::now())
     }
 
@@ -472,11 +490,12 @@ impl Admission {
     pub(crate) fn overload(&self) -> Option<String> {
         // Also sampled before an overload, so that its first report has names.
         let heaviest = self.heaviest();
-        let (now, shares) = (clock::now(), Class::ALL.iter().zip(&self.shares));
-        let strained = shares
-            .filter(|(class, it)| **class != Class::Logins && lock(&it.strain).is_overloaded(now));
+        let (now, queues) = (clock::now(), Class::ALL.iter().zip(&self.classes));
+        let strained = queues.filter(|(class, share)| {
+            **class != Class::Logins && lock(&share.strain).is_overloaded(now)
+        });
         let mut classes: Vec<_> = strained
-            .map(|(it, _)| it.name().replace('_', " "))
+            .map(|(class, _)| class.name().replace('_', " "))
             .collect();
         let is_port_strained = lock(&self.port_strain).is_overloaded(now);
         if classes.is_empty() && is_port_strained {
@@ -515,7 +534,9 @@ mod tests {
             Arc::new(Metrics::new("1")),
             Arc::new(Memory::with_limit(Some(1 << 30))),
         );
-        admission.shares[Class::RangeReads as usize].lock().capacity = 1;
+        admission.classes[Class::RangeReads as usize]
+            .lock()
+            .capacity = 1;
         (admission, Principal::new("batch").unwrap())
     }
 
@@ -523,20 +544,21 @@ mod tests {
     async fn a_cancelled_call_frees_its_place_even_if_it_was_just_admitted() {
         let (admission, user) = start();
         for is_admitted in [false, true] {
-            let mut seat = Some(
+            let mut permit = Some(
                 admission
-                    .admit_read(Class::RangeReads, &user)
+                    .admit_read(&Origin::SERVER, None, Class::RangeReads, &user)
                     .now_or_never()
                     .unwrap(),
             );
-            let mut next = Box::pin(admission.admit_read(Class::RangeReads, &user));
+            let mut next =
+                Box::pin(admission.admit_read(&Origin::SERVER, None, Class::RangeReads, &user));
             assert!((&mut next).now_or_never().is_none());
-            seat.take_if(|_| is_admitted);
-            drop((next, seat));
+            permit.take_if(|_| is_admitted);
+            drop((next, permit));
         }
         assert!(
             admission
-                .admit_read(Class::RangeReads, &user)
+                .admit_read(&Origin::SERVER, None, Class::RangeReads, &user)
                 .now_or_never()
                 .is_some()
         );
@@ -545,24 +567,25 @@ mod tests {
     #[tokio::test]
     async fn a_call_that_cannot_finish_in_time_is_refused_and_the_heaviest_caller_is_named() {
         let (admission, user) = start();
-        let _seat = admission.admit_read(Class::RangeReads, &user).await;
-        let mut patient = Box::pin(admission.admit_read(Class::RangeReads, &user));
+        let _permit = admission
+            .admit_read(&Origin::SERVER, None, Class::RangeReads, &user)
+            .await;
+        let mut patient =
+            Box::pin(admission.admit_read(&Origin::SERVER, None, Class::RangeReads, &user));
         assert!((&mut patient).now_or_never().is_none() && admission.overload().is_none());
         let timeout = Some(Duration::from_millis(2));
-        let hurried = ORIGIN.scope(
-            Origin {
-                timeout,
-                ..Origin::default()
-            },
-            admission.admit_read(Class::RangeReads, &user),
-        );
+        let origin = Origin {
+            timeout,
+            ..Origin::SERVER
+        };
+        let hurried = admission.admit_read(&origin, None, Class::RangeReads, &user);
         assert!(matches!(
             hurried.await,
             Err(Overloaded {
                 retry_after_ms: 100..500
             })
         ));
-        let strain = &admission.shares[Class::RangeReads as usize].strain;
+        let strain = &admission.classes[Class::RangeReads as usize].strain;
         lock(strain).note(clock::now() + Duration::from_secs(1), None);
         let why = admission.overload().unwrap();
         assert_eq!(why, "range reads wait or are refused; 1 of \"batch\"");
@@ -578,8 +601,10 @@ mod tests {
         let why = admission.overload().unwrap();
         assert_eq!(why, "calls at the client port wait or are refused");
         let connections = ["127.0.0.2:1", "127.0.0.2:2", "127.0.0.3:1"]
-            .map(|it| admission.footprints.open(it.parse().unwrap()));
-        let _waiting = connections.each_ref().map(|it| it.count_waiting_call());
+            .map(|address| admission.footprints.open(address.parse().unwrap()));
+        let _waiting = connections
+            .each_ref()
+            .map(|connection| connection.count_waiting_call());
         let why = admission.overload().unwrap();
         assert!(why.ends_with("; 2 from 127.0.0.2 at the port"), "{why}");
     }
@@ -587,20 +612,16 @@ mod tests {
     #[tokio::test]
     async fn a_read_waits_for_its_own_connection_only_and_no_longer_than_half_its_deadline() {
         let (admission, user) = start();
-        let read = |backlog: &Arc<backlog::Backlog>, timeout_ms: Option<u64>| {
+        let read = async |backlog: &Backlog, timeout_ms: Option<u64>| {
             let origin = Origin {
                 timeout: timeout_ms.map(Duration::from_millis),
-                ..Origin::default()
+                ..Origin::SERVER
             };
-            let read = BACKLOG.scope(
-                Arc::clone(backlog),
-                admission.admit_read(Class::RangeReads, &user),
-            );
-            Box::pin(ORIGIN.scope(origin, read))
+            (admission.admit_read(&origin, Some(backlog), Class::RangeReads, &user)).await
         };
-        let (slow, other) = (Arc::<backlog::Backlog>::default(), Arc::default());
+        let (slow, other) = (Arc::<Backlog>::default(), Backlog::default());
         let unsent = slow.add(20 << 20);
-        let mut patient = read(&slow, Some(600_000));
+        let mut patient = Box::pin(read(&slow, Some(600_000)));
         assert!((&mut patient).now_or_never().is_none());
         assert!(read(&other, Some(600_000)).await.is_ok() && read(&slow, None).await.is_ok());
         assert!(read(&slow, Some(2)).await.is_err());
@@ -622,20 +643,18 @@ mod tests {
         };
         let origin = Origin {
             source: Source::Connection("127.0.0.1:7".parse().unwrap()),
-            ..Origin::default()
+            ..Origin::SERVER
         };
         let admitted = AtomicUsize::new(0);
         let write = async |number| {
-            let _seat = match number {
-                50 => admission.admit_release(&user, cost).await.unwrap(),
-                _ => admission.admit_write(&user, cost).await.unwrap(),
+            let _permit = match number {
+                50 => admission.admit_release(origin, &user, cost).await.unwrap(),
+                _ => admission.admit_write(&origin, &user, cost).await.unwrap(),
             };
             tokio::task::yield_now().await;
             admitted.fetch_add(1, Ordering::Relaxed)
         };
-        let places = ORIGIN
-            .scope(origin, futures_util::future::join_all((0..=50).map(write)))
-            .await;
+        let places = futures_util::future::join_all((0..=50).map(write)).await;
         assert!(places[50] < 5, "{places:?}");
     }
 
@@ -723,6 +742,7 @@ mod tests {
         let passes = |class, growth| {
             let cost = Cost::READ;
             let admitted = admission.admit_write(
+                &Origin::SERVER,
                 &user,
                 WriteCost {
                     class,

@@ -16,7 +16,7 @@ use quorate_types::{
     Action, ClusterEpoch, ClusterId, ClusterTime, ContractVersion, DriftBound, FeatureLevel,
     LogIndex, Principal, ReplicaId, Revision, SessionKey,
 };
-use quorate_wire::api::{self, ApiError, ApiErrorKind, Caller, Done, Freshness, Moving, Mutation};
+use quorate_wire::api::{self, ApiError, ApiErrorKind, Done, Freshness, Moving, Mutation};
 
 mod answer_size;
 mod approvals;
@@ -54,9 +54,10 @@ pub(crate) use operations::step_status;
 
 use self::convert::unexpected;
 use crate::access;
-use crate::admission::Seat;
+use crate::admission::Permit;
 use crate::config::{ServerConfig, TimingConfig};
 use crate::contact::Contact;
+use crate::context::CallContext;
 use crate::membership::Known;
 use crate::metrics::Metrics;
 use crate::peer::{Introduction, Levels, Peers};
@@ -136,9 +137,29 @@ pub(crate) fn ttl_ms_min_safe(config: &ServerConfig) -> u64 {
         .max(quorate_coord::TTL_MS_MIN)
 }
 
-#[derive(Clone)]
+/// Serves one call. It has the call's context, since the API's released `Caller` cannot.
 pub(crate) struct ServerApi {
     pub(crate) state: Arc<ApiState>,
+    pub(crate) context: CallContext,
+}
+
+/// Who calls the native API.
+pub(crate) struct Caller {
+    principal: Principal,
+    /// For the call's commands; 0 if it is not traced.
+    trace: quorate_types::TraceId,
+    context: CallContext,
+}
+
+impl ServerApi {
+    fn caller(&self, caller: api::Caller) -> Caller {
+        let sent = Some(caller.trace).filter(|trace| trace.0 > 0);
+        Caller {
+            principal: caller.principal,
+            trace: sent.unwrap_or_else(|| self.context.trace()),
+            context: self.context.clone(),
+        }
+    }
 }
 
 /// Refuses a caller with a newer contract version before anything is proposed.
@@ -169,18 +190,22 @@ impl ApiState {
         self.await_leader(caller).await?;
         if command.feature_level() > self.publisher.version().state.feature_level() {
             // The refusal would be final, and a server that has just started is behind its log.
-            self.version_at(Freshness::default()).await?;
+            self.version_at(&caller.context, Freshness::default())
+                .await?;
             self.await_first_level(command.feature_level()).await;
         }
         match self
             .calls
-            .call(self.proposal(
-                caller.principal.clone(),
-                caller.trace,
-                request,
-                contract,
-                command,
-            ))
+            .call(
+                &caller.context,
+                self.proposal(
+                    caller.principal.clone(),
+                    caller.trace,
+                    request,
+                    contract,
+                    command,
+                ),
+            )
             .await
         {
             Response::Applied { outcome, index } => Ok((outcome, index)),
@@ -209,11 +234,8 @@ impl ApiState {
     /// learns that nothing was done.
     async fn await_leader(&self, caller: &Caller) -> Result<(), ApiError> {
         let mut role = self.role.clone();
-        let patience = caller
-            .timeout
-            .map_or(CALL_TIMEOUT, |at| at.min(CALL_TIMEOUT))
-            * 3
-            / 5;
+        let patience =
+            (caller.context.origin.timeout).map_or(CALL_TIMEOUT, |at| at.min(CALL_TIMEOUT)) * 3 / 5;
         let known = role.wait_for(|role| role.leader.is_some());
         match tokio::time::timeout(patience, known).await {
             Ok(Ok(_)) => Ok(()),
@@ -243,8 +265,9 @@ impl ApiState {
     }
 
     /// Like [`propose_as`](Self::propose_as), in the servers' own name.
-    pub(crate) async fn propose_own(&self, command: Command) -> bool {
+    pub(crate) async fn propose_own(&self, context: &CallContext, command: Command) -> bool {
         self.propose_as(
+            context,
             Principal::new(quorate_coord::SERVERS).expect("a valid name"),
             command,
         )
@@ -252,13 +275,18 @@ impl ApiState {
     }
 
     /// Proposes a command that no client has sent. True once this server sees its effect.
-    pub(crate) async fn propose_as(&self, user: Principal, command: Command) -> bool {
+    pub(crate) async fn propose_as(
+        &self,
+        context: &CallContext,
+        user: Principal,
+        command: Command,
+    ) -> bool {
         if self.publisher.version().state.feature_level() < command.feature_level() {
             return false;
         }
         let request = self.proposal(
             user,
-            Default::default(),
+            context.trace(),
             RequestKey::Unkeyed,
             api::CONTRACT,
             command,
@@ -266,7 +294,7 @@ impl ApiState {
         let Response::Applied {
             index,
             outcome: Ok(_),
-        } = self.calls.call(request).await
+        } = self.calls.call(context, request).await
         else {
             return false;
         };
@@ -282,7 +310,10 @@ impl ApiState {
         mutation: Mutation,
         command: Command,
     ) -> Result<Reply, ApiError> {
-        if let Some(outcome) = self.recall_late_retry(mutation.request_id).await? {
+        if let Some(outcome) = self
+            .recall_late_retry(&caller.context, mutation.request_id)
+            .await?
+        {
             return outcome.map_err(|rejection| refusal::of_rejection(&rejection));
         }
         let key = RequestKey::Caller(mutation.request_id);
@@ -352,24 +383,33 @@ impl ApiState {
         on: Option<&str>,
     ) -> Result<Arc<Version>, ApiError> {
         let user = caller.principal.as_str();
-        let rate = (self.calls.admission).check_rate(&self.publisher.version().state, user);
+        let rate = (self.calls.admission).check_rate(
+            &caller.context.origin,
+            &self.publisher.version().state,
+            user,
+        );
         rate.map_err(refusal::of)?;
-        let version = self.version_at(freshness).await?;
+        let version = self.version_at(&caller.context, freshness).await?;
         access::allow(&version.state, &caller.principal, action, on)?;
         Ok(version)
     }
 
     /// Waits for the turn of a read that visits many groups.
-    async fn admit_list(&self, caller: &Caller) -> Result<Seat, ApiError> {
+    async fn admit_list(&self, caller: &Caller) -> Result<Permit, ApiError> {
         let admitted = self
             .calls
             .admission
-            .admit_read(Class::Lists, &caller.principal)
+            .admit_read(
+                &caller.context.origin,
+                caller.context.backlog(),
+                Class::Lists,
+                &caller.principal,
+            )
             .await;
-        let seat = admitted.map_err(refusal::of)?;
-        // The read never waits, so without this the next ones would not meet a taken seat.
+        let permit = admitted.map_err(refusal::of)?;
+        // The read never waits, so without this the next ones would not meet a taken permit.
         tokio::task::yield_now().await;
-        Ok(seat)
+        Ok(permit)
     }
 
     /// Checks the right to change what is not part of the state.
@@ -383,12 +423,16 @@ impl ApiState {
         Ok(())
     }
 
-    async fn version_at(&self, freshness: Freshness) -> Result<Arc<Version>, ApiError> {
+    async fn version_at(
+        &self,
+        context: &CallContext,
+        freshness: Freshness,
+    ) -> Result<Arc<Version>, ApiError> {
         let index = if freshness.stale_ok {
             self.contact.caught_up().await?;
             LogIndex::ZERO
         } else {
-            self.read_index().await?
+            self.read_index(context).await?
         };
         match tokio::time::timeout(
             REACH_TIMEOUT,
@@ -409,8 +453,8 @@ impl ApiState {
     }
 
     /// Returns an index that covers everything committed before the call.
-    pub(crate) async fn read_index(&self) -> Result<LogIndex, ApiError> {
-        match self.calls.call(Request::Read).await {
+    pub(crate) async fn read_index(&self, context: &CallContext) -> Result<LogIndex, ApiError> {
+        match self.calls.call(context, Request::Read).await {
             Response::ReadAt { index } => Ok(index),
             Response::Refused(refused) => Err(refusal::of(refused)),
             // A read has no effect, so it can simply be repeated.

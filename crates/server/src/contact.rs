@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::api::ApiState;
+use crate::context::CallContext;
 
 /// How long calls and streams continue without a leader: three of etcd's default election timeouts.
 ///
@@ -205,7 +206,7 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
             && role.wait_for(|it| it.leader.is_some()).await.is_ok()
         {
             let began = Instant::now();
-            if let Ok(index) = api.read_index().await {
+            if let Ok(index) = api.read_index(&CallContext::NONE).await {
                 drop(api.publisher.reached(index, Revision::ZERO).await);
                 api.overdue.forget_applied(&api.publisher.version().state);
                 api.contact.note_caught_up(began);

@@ -11,7 +11,7 @@ use axum::Router;
 use quorate_coord::kv::{AuthError, AuthStore, KvError};
 use quorate_coord::{Command, Outcome, Rejection, Reply, RequestKey};
 use quorate_replica::{Request as Call, Response as Answer};
-use quorate_types::{LogIndex, Revision, TraceId};
+use quorate_types::{LogIndex, Revision};
 use quorate_wire::api;
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb, v3lockpb};
 use tonic::Status;
@@ -51,6 +51,7 @@ mod watch;
 
 use crate::api::ApiState;
 use crate::config::KeySpaceConfig;
+use crate::context::CallContext;
 use crate::publish::Version;
 
 pub(crate) use auth::draw_token_key;
@@ -175,12 +176,12 @@ impl Etcd {
         };
         let proposal = self.api.proposal(
             principal,
-            TraceId::default(),
+            caller.context.trace(),
             RequestKey::Unkeyed,
             api::CONTRACT,
             command,
         );
-        let (outcome, index) = match self.api.calls.call(proposal).await {
+        let (outcome, index) = match self.api.calls.call(&caller.context, proposal).await {
             Answer::Applied { outcome, index } => (outcome, index),
             Answer::Refused(refusal) => return Err(errors::of_refusal(refusal)),
             Answer::Unknown => return Err(errors::timed_out()),
@@ -205,7 +206,7 @@ impl Etcd {
         } else if self.api.contact.is_stuck() {
             return Err(behind());
         } else {
-            self.read_index().await?
+            self.read_index(&caller.context).await?
         };
         let publisher = &self.api.publisher;
         let reached = async {
@@ -228,8 +229,8 @@ impl Etcd {
     }
 
     /// The index of what was committed anywhere when the call arrived.
-    pub(crate) async fn read_index(&self) -> Result<LogIndex, Status> {
-        match self.api.calls.call(Call::Read).await {
+    pub(crate) async fn read_index(&self, context: &CallContext) -> Result<LogIndex, Status> {
+        match self.api.calls.call(context, Call::Read).await {
             Answer::ReadAt { index } => Ok(index),
             Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
             Answer::Unknown => Err(errors::timed_out()),

@@ -53,9 +53,10 @@ use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
 use self::socket::Socket;
 use crate::admission::footprint::Footprint;
-use crate::admission::{Admission, ORIGIN, Origin};
+use crate::admission::{Admission, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
+use crate::context::CallContext;
 use crate::etcd::{Etcd, Gate};
 use crate::metrics::Metrics;
 use crate::policy::{Kind, Policy, Tag};
@@ -156,8 +157,12 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             Kind::Vital | Kind::KeepAlive | Kind::Stream => None,
             _ => self.routes.traces.of_call(&request, is_api),
         };
-        let serving = Arc::clone(&self.meter).serve(policy, request, handler);
-        let serving = ORIGIN.scope(origin, serving);
+        let context = CallContext {
+            span: traced.as_ref().map(|traced| traced.span()),
+            footprint: Some(Arc::clone(&self.footprint)),
+            ..CallContext::detached(origin)
+        };
+        let serving = Arc::clone(&self.meter).serve(policy, context, request, handler);
         match traced {
             Some(traced) => Box::pin(traced.run(serving).map(Ok)),
             None => Box::pin(serving.map(Ok)),
@@ -384,9 +389,13 @@ where
 pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
     let (gate, admission) = (Gate::new(etcd), Arc::clone(&api.calls.admission));
     let traces = Arc::clone(&api.calls.traces);
-    let grpc = quorate_wire::routes(Arc::new(ServerApi {
-        state: Arc::clone(&api),
-    }))
+    let state = Arc::clone(&api);
+    let grpc = quorate_wire::routes_by_call(move |request| {
+        Arc::new(ServerApi {
+            state: Arc::clone(&state),
+            context: CallContext::of(request).clone(),
+        })
+    })
     .into_axum_router()
     .reset_fallback()
     .layer(from_fn_with_state(Arc::clone(&api), witness::guard));

@@ -15,6 +15,7 @@ mod admission;
 mod api;
 mod clock;
 mod contact;
+mod context;
 mod data;
 mod entry_label;
 mod etcd;

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use crate::api::ApiState;
+use crate::context::CallContext;
 use crate::stop::Stop;
 use crate::witness;
 
@@ -84,7 +85,7 @@ async fn checks(web: &Web) -> Vec<Check> {
     // term, and that this server keeps up.
     let read = match witness::refusal(&web.api) {
         Some(refusal) => Some(refusal.to_string()),
-        None => match timeout(READY_TIMEOUT, web.api.read_index()).await {
+        None => match timeout(READY_TIMEOUT, web.api.read_index(&CallContext::NONE)).await {
             Ok(Ok(_)) => None,
             Ok(Err(error)) => Some(error.to_string()),
             Err(_) => Some("no answer in time".to_owned()),

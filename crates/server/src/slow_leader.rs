@@ -109,7 +109,7 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
                         "asking the slow leader to hand over"
                     );
                     let to = Some(api.own);
-                    api.calls.call(Request::TransferLeader { to }).await;
+                    api.calls.ask(Request::TransferLeader { to }).await;
                 }
             }
             _ => {}

@@ -16,7 +16,7 @@ use opentelemetry::{InstrumentationScope, KeyValue, SpanId, TraceFlags};
 use opentelemetry_sdk::trace::{BatchSpanProcessor, Config, SpanData, SpanProcessor as _};
 use quorate_types::TraceId;
 
-pub(crate) use self::calls::{Progress, trace_of};
+pub(crate) use self::calls::{CallSpan, Progress, trace_of};
 
 /// How long a stopping server waits for the collector.
 const FLUSH_TIME: Duration = Duration::from_millis(200);

@@ -26,7 +26,7 @@ pub use convert::{error_of, never_sent};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
 pub use request_size::{request_items_max, set_memory_limit};
 pub use resolver::resolve;
-pub use service::{grpc_timeout, refusal, routes};
+pub use service::{grpc_timeout, refusal, routes, routes_by_call};
 pub use small_buffers::{BoundedDecoder, SmallBuffers};
 
 mod proto {

@@ -28,12 +28,23 @@ use crate::rpc::{NATIVE, Native, reply, request};
 /// An outer layer can put a [`Principal`] into a request's extensions; otherwise the caller is
 /// `anonymous`.
 pub fn routes(api: Arc<dyn Api>) -> Routes {
-    Routes::new(Service { api })
+    routes_by_call(move |_| Arc::clone(&api))
 }
+
+/// Like [`routes`], with an [`Api`] for each call, which can keep what outer layers have put into
+/// the request's extensions.
+pub fn routes_by_call(
+    api_for: impl Fn(&http::Extensions) -> Arc<dyn Api> + Send + Sync + 'static,
+) -> Routes {
+    let api_for = Arc::new(api_for);
+    Routes::new(Service { api_for })
+}
+
+type ApiFor = dyn Fn(&http::Extensions) -> Arc<dyn Api> + Send + Sync;
 
 #[derive(Clone)]
 struct Service {
-    api: Arc<dyn Api>,
+    api_for: Arc<ApiFor>,
 }
 
 impl NamedService for Service {
@@ -50,7 +61,7 @@ impl tower::Service<http::Request<Body>> for Service {
     }
 
     fn call(&mut self, call: http::Request<Body>) -> Self::Future {
-        let api = Arc::clone(&self.api);
+        let api = (self.api_for)(call.extensions());
         let rpc = NATIVE.iter().find(|rpc| rpc.path == call.uri().path());
         match rpc.map(|rpc| handler(rpc.id)) {
             Some(Handler::Unary(handle)) => Box::pin(async move {

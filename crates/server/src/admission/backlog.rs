@@ -10,11 +10,6 @@ use tokio::sync::Notify;
 const FULL_BYTES: usize = 16 << 20;
 const RESUME_BYTES: usize = 12 << 20;
 
-tokio::task_local! {
-    /// That of the current call's connection.
-    pub(crate) static BACKLOG: Arc<Backlog>;
-}
-
 #[derive(Default)]
 pub(crate) struct Backlog {
     bytes: AtomicUsize,

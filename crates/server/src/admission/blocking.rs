@@ -8,7 +8,7 @@ use quorate_types::Principal;
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Admission, ORIGIN, Origin, Overloaded};
+use super::{Admission, Origin, Overloaded};
 
 /// Runs a long read on a blocking thread, once it is admitted as a range read.
 pub(crate) async fn read_aside<T: Send + 'static>(
@@ -17,10 +17,12 @@ pub(crate) async fn read_aside<T: Send + 'static>(
     origin: Origin,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Overloaded> {
-    let seat = ORIGIN.scope(origin, async move {
-        admission.admit_read(Class::RangeReads, &user).await
-    });
-    run_admitted(seat, work).await
+    let permit = async move {
+        admission
+            .admit_read(&origin, None, Class::RangeReads, &user)
+            .await
+    };
+    run_admitted(permit, work).await
 }
 
 /// Waits for a permit, and holds it while `work` runs on a blocking thread. Both go on if the
@@ -56,22 +58,29 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_stream_that_is_no_longer_polled_keeps_no_seat() {
+    async fn a_stream_that_is_no_longer_polled_keeps_no_permit() {
         let (admission, user) = crate::admission::tests::start();
         let admission = Arc::new(admission);
-        let seat = admission.admit_read(Class::RangeReads, &user).await;
+        let permit = admission
+            .admit_read(&Origin::SERVER, None, Class::RangeReads, &user)
+            .await;
         let mut unread = Box::pin(read_aside(
             Arc::clone(&admission),
             user.clone(),
-            Origin::default(),
+            Origin::SERVER,
             || 7,
         ));
         assert!((&mut unread).now_or_never().is_none());
         while admission.heaviest().is_empty() {
             tokio::task::yield_now().await;
         }
-        drop(seat);
-        assert!(admission.admit_read(Class::RangeReads, &user).await.is_ok());
+        drop(permit);
+        assert!(
+            admission
+                .admit_read(&Origin::SERVER, None, Class::RangeReads, &user)
+                .await
+                .is_ok()
+        );
         assert_eq!(unread.await, Ok(7));
     }
 }

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Instant;
 
-use futures_util::future::Either;
 use quorate_heap::Account;
 use quorate_replica::admission::Budget;
 use tokio_util::sync::CancellationToken;
 
 use super::Counted;
+use super::backlog::Backlog;
 use super::eviction::{Usage, victims};
 use super::memory::Memory;
 use super::registry::{Registration, Registry};
@@ -24,10 +24,6 @@ use crate::throttle::Throttle;
 
 /// Memory is checked whenever buffers have grown by this much, since a flood delays timers.
 const CHECK_BYTES: usize = 4 << 20;
-
-tokio::task_local! {
-    static CURRENT: Arc<Footprint>;
-}
 
 /// The footprints of all open connections.
 pub(crate) struct Footprints {
@@ -58,13 +54,19 @@ impl Footprints {
             calls: Arc::default(),
             waiting_calls: Arc::default(),
             unread: Unread::default(),
+            backlog: Arc::default(),
             intake_bytes: Default::default(),
             evicted: CancellationToken::new(),
         })
     }
 
     pub(super) fn update_metric(&self) {
-        let bytes: usize = self.open.list().iter().map(|it| it.account.bytes()).sum();
+        let bytes: usize = self
+            .open
+            .list()
+            .iter()
+            .map(|open| open.account.bytes())
+            .sum();
         self.metrics.http_buffer_bytes.set(bytes as f64);
     }
 
@@ -86,8 +88,8 @@ impl Footprints {
             return;
         };
         let (mut open, now) = (self.open.list(), Instant::now());
-        open.retain(|it| !it.evicted.is_cancelled());
-        let usages = Vec::from_iter(open.iter().map(|it| it.usage(now)));
+        open.retain(|connection| !connection.evicted.is_cancelled());
+        let usages = Vec::from_iter(open.iter().map(|connection| connection.usage(now)));
         for index in victims(&usages, budget) {
             open[index].evicted.cancel();
             self.metrics.http_limit_closures.increment(1);
@@ -109,7 +111,7 @@ impl Footprints {
     }
 }
 
-/// One connection's memory. Run each of its tasks by [`measure`](Self::measure) or [`inherit`].
+/// One connection's memory. Run each of its tasks by [`measure`](Self::measure).
 pub(crate) struct Footprint {
     all: Arc<Footprints>,
     _registration: Registration<Self>,
@@ -119,6 +121,7 @@ pub(crate) struct Footprint {
     /// New calls that wait for their turn at the port.
     waiting_calls: Arc<AtomicUsize>,
     unread: Unread,
+    pub(crate) backlog: Arc<Backlog>,
     /// This connection's bytes in each [`Budget`].
     intake_bytes: [Arc<AtomicUsize>; Budget::COUNT],
     /// Cancelled when the connection has to close.
@@ -126,14 +129,9 @@ pub(crate) struct Footprint {
 }
 
 impl Footprint {
-    /// The footprint of the connection that the current task serves, if any.
-    pub(crate) fn current() -> Option<Arc<Self>> {
-        CURRENT.try_get().ok()
-    }
-
     /// Charges this connection for the buffers that a task allocates.
     pub(crate) fn measure<F: Future>(self: Arc<Self>, task: F) -> impl Future<Output = F::Output> {
-        let mut task = Box::pin(CURRENT.scope(Arc::clone(&self), task));
+        let mut task = Box::pin(task);
         poll_fn(move |cx| {
             let before = self.account.bytes();
             let polled = self.account.charge(|| task.as_mut().poll(cx));
@@ -175,13 +173,5 @@ impl Footprint {
             stale_bytes: self.unread.bytes_older_than(LAG_MAX, now),
             is_vital: held(Budget::VitalStreams) > 0,
         }
-    }
-}
-
-/// Charges the current connection for a task that one of its calls spawns.
-pub(crate) fn inherit<F: Future>(task: F) -> impl Future<Output = F::Output> {
-    match Footprint::current() {
-        Some(footprint) => Either::Left(footprint.measure(task)),
-        None => Either::Right(Box::pin(task)),
     }
 }

@@ -1,7 +1,7 @@
 //! Counts the memory of each call against a budget, until its answer has been sent.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use quorate_replica::admission::{Budget, Share, Use};
 
@@ -83,6 +83,53 @@ impl Intake {
 impl Drop for Intake {
     fn drop(&mut self) {
         self.clear();
+    }
+}
+
+/// A request's memory, or why it was refused.
+#[derive(Clone)]
+pub(crate) struct SharedIntake(Arc<Mutex<Result<Intake, Overloaded>>>);
+
+impl SharedIntake {
+    pub(crate) fn new(intake: Intake) -> Self {
+        Self(Arc::new(Mutex::new(Ok(intake))))
+    }
+
+    pub(crate) fn downgrade(&self) -> WeakIntake {
+        WeakIntake(Arc::downgrade(&self.0))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Result<Intake, Overloaded>> {
+        super::lock(&self.0)
+    }
+
+    /// A refusal frees all that it holds, and is final.
+    pub(crate) fn update(
+        &self,
+        update: impl FnOnce(&mut Intake) -> Result<(), Overloaded>,
+    ) -> Result<(), Overloaded> {
+        let mut intake = self.lock();
+        let updated = update(intake.as_mut().map_err(|refusal| *refusal)?);
+        updated.inspect_err(|refusal| *intake = Err(*refusal))
+    }
+
+    pub(crate) fn clear(&self) {
+        self.lock().iter_mut().for_each(Intake::clear);
+    }
+
+    pub(crate) fn check(&self) -> Result<(), Overloaded> {
+        self.lock().as_ref().map(drop).map_err(|refusal| *refusal)
+    }
+}
+
+/// Lets a handler count more memory for its call, without keeping it counted after the call's end.
+#[derive(Clone)]
+pub(crate) struct WeakIntake(Weak<Mutex<Result<Intake, Overloaded>>>);
+
+impl WeakIntake {
+    pub(crate) fn grow_to(&self, bytes: usize) -> Result<(), Overloaded> {
+        let grow = |shared| SharedIntake(shared).update(|intake| intake.grow_to(bytes));
+        self.0.upgrade().map_or(Ok(()), grow)
     }
 }
 

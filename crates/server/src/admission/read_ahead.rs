@@ -26,10 +26,13 @@ pub(crate) struct ReadAhead {
 }
 
 impl ReadAhead {
-    /// Call it while the stream's request is served.
-    pub(crate) fn new(admission: &Arc<Admission>, bulk: Budget) -> Self {
+    pub(crate) fn new(
+        admission: &Arc<Admission>,
+        connection: Option<&Footprint>,
+        bulk: Budget,
+    ) -> Self {
         let counter = |budget| {
-            let held = Footprint::current().map(|it| Arc::clone(it.intake_bytes(budget)));
+            let held = connection.map(|footprint| Arc::clone(footprint.intake_bytes(budget)));
             (budget, held.unwrap_or_default())
         };
         Self {
@@ -71,7 +74,7 @@ mod tests {
     #[test]
     fn connections_share_a_budget_that_small_reads_do_not_need() {
         let admission = Arc::new(crate::admission::tests::start().0);
-        let connect = || ReadAhead::new(&admission, Budget::KeyLists);
+        let connect = || ReadAhead::new(&admission, None, Budget::KeyLists);
         let fill = |it: ReadAhead| Vec::from_iter((0..1_000).flat_map(|_| it.hold(BULK_BYTES)));
         assert!(admission.memory.allows(Use::SlowStreams));
         let first = fill(connect());
@@ -88,12 +91,12 @@ mod tests {
     fn a_full_budget_stops_no_other_reads_but_unread_answers_do() {
         let admission = Arc::new(crate::admission::tests::start().0);
         admission.memory.note(700 << 20);
-        let connect = |budget| ReadAhead::new(&admission, budget);
+        let connect = |budget| ReadAhead::new(&admission, None, budget);
         let _revision = connect(Budget::LargeRevisions).hold(100 << 20).unwrap();
         assert!(connect(Budget::LargeRevisions).check(BULK_BYTES).is_err());
         assert!(admission.check(Use::Answer(4 << 10)).is_ok());
         let other = connect(Budget::KeyLists);
-        let passes = || [1_000, 100_000, BULK_BYTES].map(|it| other.check(it).is_ok());
+        let passes = || [1_000, 100_000, BULK_BYTES].map(|bytes| other.check(bytes).is_ok());
         assert_eq!(passes(), [true; 3]);
         let _unread = admission.memory.count_unsent(20 << 20);
         assert_eq!(passes(), [true, false, false]);

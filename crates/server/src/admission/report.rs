@@ -32,16 +32,16 @@ const USERS_MAX: usize = 100;
 /// Runs until it is dropped.
 pub(crate) async fn follow_forever(api: Arc<ApiState>) {
     tokio::join!(
-        follow_memory(&api),
-        follow_streams(&api),
-        follow_groups(&api),
-        follow_queues(&api),
-        follow_lag(&api),
+        sample_memory(&api),
+        end_slow_streams(&api),
+        sample_groups(&api),
+        sample_queues(&api),
+        sample_lag(&api),
         report(&api)
     );
 }
 
-async fn follow_memory(api: &ApiState) {
+async fn sample_memory(api: &ApiState) {
     let memory = &api.calls.admission.memory;
     loop {
         // A container's limit can be changed while it runs.
@@ -68,7 +68,7 @@ async fn follow_memory(api: &ApiState) {
 }
 
 /// Ends the streams of slow readers once memory is half full, or others cannot catch up.
-async fn follow_streams(api: &ApiState) {
+async fn end_slow_streams(api: &ApiState) {
     let (admission, warnings) = (&api.calls.admission, Throttle::default());
     loop {
         sleep(STREAMS_INTERVAL).await;
@@ -91,7 +91,7 @@ async fn follow_streams(api: &ApiState) {
 }
 
 /// Keeps the reserve for elections, and the size of the groups in a snapshot, up to date.
-async fn follow_groups(api: &ApiState) {
+async fn sample_groups(api: &ApiState) {
     let (memory, mut seen) = (&api.calls.admission.memory, None);
     let mut changes = api.publisher.changes();
     loop {
@@ -123,7 +123,7 @@ fn release_free_pages() {
 }
 
 /// Samples how long committed entries wait to be applied. It sleeps while nothing is applied.
-async fn follow_lag(api: &ApiState) {
+async fn sample_lag(api: &ApiState) {
     let mut changes = api.publisher.changes();
     let (mut trailing, mut is_outrun) = (Trailing::default(), false);
     while is_outrun || changes.changed().await.is_ok() {
@@ -138,11 +138,11 @@ async fn follow_lag(api: &ApiState) {
         let round_trip = api.calls.admission.round_trip();
         let configuration = Arc::clone(&api.membership.borrow().configuration);
         let voters = (status.progress.iter())
-            .filter(|it| configuration.is_voter(it.id) && !configuration.is_drained(it.id));
-        let stored = voters.clone().map(|it| (it.id, it.matched));
+            .filter(|peer| configuration.is_voter(peer.id) && !configuration.is_drained(peer.id));
+        let stored = voters.clone().map(|peer| (peer.id, peer.matched));
         let trails = trailing.check(Instant::now(), round_trip, status.commit, stored);
-        let mut silences = voters.map(|it| crate::clock::now().since(it.heard_at));
-        let is_away = silences.any(|it| trailing::is_briefly_away(it, round_trip));
+        let mut silences = voters.map(|peer| crate::clock::now().since(peer.heard_at));
+        let is_away = silences.any(|silence| trailing::is_briefly_away(silence, round_trip));
         is_outrun = sends_snapshot || trails || is_away;
         if is_outrun && api.publisher.version().state.overload().mode() == ClusterMode::Degraded {
             api.calls.admission.memory.lag.note_outrun(Instant::now());
@@ -164,20 +164,20 @@ async fn follow_lag(api: &ApiState) {
     }
 }
 
-async fn follow_queues(api: &ApiState) {
+async fn sample_queues(api: &ApiState) {
     let (admission, mut was_overloaded) = (&api.calls.admission, false);
     let mut users = BTreeMap::new();
     loop {
         sleep(Duration::from_secs(1)).await;
         let round_trips = api.peers.round_trips(Instant::now());
-        let farthest = round_trips.iter().map(|(_, it)| it.least).max();
-        admission.resize(farthest.unwrap_or_default());
+        let farthest = round_trips.iter().map(|(_, trip)| trip.least).max();
+        admission.note_round_trip(farthest.unwrap_or_default());
         api.contact.note_round_trip(farthest.unwrap_or_default());
         admission.footprints.update_metric();
         (admission.witness_log).note_members(&api.membership.borrow().configuration);
         let overload = admission.overload();
         api.metrics.overloaded.set(u8::from(overload.is_some()));
-        users.values_mut().for_each(|it| *it = 0);
+        users.values_mut().for_each(|requests| *requests = 0);
         for (flow, requests) in overload.iter().flat_map(|_| admission.heaviest()) {
             if users.len() < USERS_MAX || users.contains_key(&flow.user) {
                 *users.entry(flow.user).or_default() += requests;

@@ -11,7 +11,7 @@ use quorate_types::{LogIndex, ReplicaId};
 
 /// How long a committed entry may take to reach a voter, beside two round trips.
 const DELAY_MAX: Duration = Duration::from_millis(250);
-/// A voter has a backlog if it advances this often after that, and still lacks the entry.
+/// A voter has a backlog if it advances this often after [`DELAY_MAX`], and still lacks the entry.
 const LATE_STEPS: u32 = 3;
 /// A backlog no longer counts once its voter has stood still this long, as with a hung disk.
 const STANDSTILL: Duration = Duration::from_secs(2);

@@ -1,7 +1,7 @@
 //! Lets long streams send in turns: watches that catch up, ranges, and snapshots of groups. Side by
 //! side, many would all miss their deadlines.
 //!
-//! A stream is polled only while its client reads. So it never waits for a seat or holds one
+//! A stream is polled only while its client reads. So it never waits for a permit or holds one
 //! itself: a task does that for it.
 
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::blocking::read_aside;
-use super::{Admission, ORIGIN, Origin, Overloaded};
+use super::{Admission, Origin, Overloaded};
 
 const TURN: Duration = Duration::from_secs(2);
-/// Clients do not tell the deadlines of watches. A stream that has waited half of this goes to the
-/// end of the queue, since strict order would give every turn to one that is about to give up.
+/// The deadline that a watch is assumed to have, since clients send none. After half of it a
+/// stream lines up anew: strict order would give every turn to one that is about to give up.
 const ASSUMED_TIMEOUT: Duration = Duration::from_secs(1);
 /// A turn ends early if no piece was asked for in this time: its client reads slowly.
 const IDLE_MAX: Duration = Duration::from_millis(100);
@@ -32,7 +32,7 @@ pub(crate) struct Turn {
     wake: Arc<Notify>,
     /// Whether the stream has had the one piece that needs no turn.
     is_behind: bool,
-    /// The task that acquires and holds this stream's seat.
+    /// The task that acquires and holds this stream's permit.
     asked: Option<(AbortOnDropHandle<()>, Arc<Progress>)>,
 }
 
@@ -43,14 +43,19 @@ struct Progress {
 }
 
 impl Turn {
-    /// Call it while the stream's request is served. `wake` is notified when a turn begins.
-    pub(crate) fn new(admission: Arc<Admission>, user: Principal, wake: Arc<Notify>) -> Self {
+    /// `wake` is notified when a turn begins.
+    pub(crate) fn new(
+        admission: Arc<Admission>,
+        origin: Origin,
+        user: Principal,
+        wake: Arc<Notify>,
+    ) -> Self {
         Self {
             admission,
             user,
             origin: Origin {
                 timeout: Some(ASSUMED_TIMEOUT),
-                ..ORIGIN.try_get().unwrap_or_default()
+                ..origin
             },
             wake,
             is_behind: false,
@@ -58,7 +63,7 @@ impl Turn {
         }
     }
 
-    /// Gives back the seat, or leaves the queue.
+    /// Gives back the permit, or leaves the queue.
     pub(crate) fn pause(&mut self) {
         self.asked = None;
     }
@@ -105,9 +110,9 @@ impl Turn {
     fn line_up(&mut self) {
         let (admission, user) = (Arc::clone(&self.admission), self.user.clone());
         let (wake, progress) = (Arc::clone(&self.wake), Arc::<Progress>::default());
-        let shared = Arc::clone(&progress);
-        let task = tokio::spawn(ORIGIN.scope(self.origin, async move {
-            let _seat = admission.admit_catch_up(&user).await;
+        let (origin, shared) = (self.origin, Arc::clone(&progress));
+        let task = tokio::spawn(async move {
+            let _permit = admission.admit_catch_up(&origin, &user).await;
             shared.has_begun.store(true, Ordering::Release);
             wake.notify_one();
             let idle = async {
@@ -117,7 +122,7 @@ impl Turn {
                 {}
             };
             let _ = timeout(TURN, idle).await;
-        }));
+        });
         self.asked = Some((AbortOnDropHandle::new(task), progress));
     }
 }
@@ -126,9 +131,8 @@ impl Turn {
 pub(crate) struct Pace(Turn);
 
 impl Pace {
-    /// Call it while the stream's request is served.
-    pub(crate) fn new(admission: Arc<Admission>, user: Principal) -> Self {
-        Self(Turn::new(admission, user, Arc::default()))
+    pub(crate) fn new(admission: Arc<Admission>, origin: Origin, user: Principal) -> Self {
+        Self(Turn::new(admission, origin, user, Arc::default()))
     }
 
     /// Waits until the stream may send a piece. End the stream after a refusal.
@@ -146,9 +150,8 @@ impl Pace {
 pub(crate) struct SnapshotTurn(Turn);
 
 impl SnapshotTurn {
-    /// Call it while the stream's request is served.
-    pub(crate) fn new(admission: Arc<Admission>, user: Principal) -> Self {
-        Self(Turn::new(admission, user, Arc::default()))
+    pub(crate) fn new(admission: Arc<Admission>, origin: Origin, user: Principal) -> Self {
+        Self(Turn::new(admission, origin, user, Arc::default()))
     }
 
     /// Waits for a turn, and goes on without one after `wait_max`.
@@ -183,7 +186,7 @@ mod tests {
     #[tokio::test]
     async fn only_the_first_piece_needs_no_turn() {
         let (admission, user) = crate::admission::tests::start();
-        let mut turn = Turn::new(Arc::new(admission), user, Arc::default());
+        let mut turn = Turn::new(Arc::new(admission), Origin::SERVER, user, Arc::default());
         assert_eq!([turn.may_scan(), turn.may_scan()], [true, false]);
     }
 
@@ -192,7 +195,7 @@ mod tests {
         for used_mib in [680, 850] {
             let (admission, user) = crate::admission::tests::start();
             admission.memory.note(used_mib << 20);
-            let mut pace = Pace::new(Arc::new(admission), user);
+            let mut pace = Pace::new(Arc::new(admission), Origin::SERVER, user);
             for _ in 0..3 {
                 let next = timeout(Duration::from_secs(60), pace.next_piece());
                 assert_eq!(next.await, Ok(Ok(())));
@@ -203,13 +206,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_snapshot_waits_for_a_seat_but_neither_for_ever_nor_for_memory() {
+    async fn a_snapshot_waits_for_a_permit_but_neither_for_ever_nor_for_memory() {
         let (admission, user) = crate::admission::tests::start();
         let admission = Arc::new(admission);
-        admission.shares[Class::CatchUps as usize].lock().capacity = 1;
+        admission.classes[Class::CatchUps as usize].lock().capacity = 1;
         admission.memory.note(850 << 20);
-        let seat = admission.admit(Class::CatchUps, &user, Cost::READ).await;
-        let mut turn = SnapshotTurn::new(Arc::clone(&admission), user.clone());
+        let permit = admission
+            .admit(&Origin::SERVER, Class::CatchUps, &user, Cost::READ)
+            .await;
+        let mut turn = SnapshotTurn::new(Arc::clone(&admission), Origin::SERVER, user.clone());
         turn.begin(Duration::ZERO).await;
         assert!(turn.0.asked.is_none());
 
@@ -218,7 +223,7 @@ mod tests {
             assert!((&mut waiting).now_or_never().is_none());
             tokio::task::yield_now().await;
         }
-        drop(seat);
+        drop(permit);
         waiting.await;
         assert!(turn.0.asked.is_some());
     }

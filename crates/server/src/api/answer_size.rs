@@ -5,17 +5,18 @@ use quorate_types::heap_bytes;
 use quorate_wire::api::ApiError;
 use serde::Serialize;
 
-use super::{ApiState, refusal};
-use crate::admission::answer_copies;
+use super::{ApiState, Caller, refusal};
 
 impl ApiState {
     /// Checks that an answer with these parts fits, as a copy and encoded.
     pub(super) fn check_answer(
         &self,
+        caller: &Caller,
         parts: impl Iterator<Item = impl Serialize>,
     ) -> Result<(), ApiError> {
         let bytes: usize = parts.map(|it| heap_bytes(&it)).sum();
-        let checked = (self.calls.admission).check(Use::Answer((1 + answer_copies()) * bytes));
+        let checked =
+            (self.calls.admission).check(Use::Answer((1 + caller.context.answer_copies()) * bytes));
         checked.map_err(refusal::of)
     }
 }

@@ -7,10 +7,10 @@ use quorate_coord as coord;
 use quorate_coord::{Command, Reply};
 use quorate_text::{Field, Message};
 use quorate_types::{Action, Principal, WallTime};
-use quorate_wire::api::{self, ApiError, Caller};
+use quorate_wire::api::{self, ApiError};
 
 use super::convert::unexpected;
-use super::{ApiState, PAGE_BYTES, members};
+use super::{ApiState, Caller, PAGE_BYTES, members};
 use crate::access::may_view;
 
 /// How long `quorate status` shows a change that was made without its approvals.
@@ -149,7 +149,7 @@ impl ApiState {
         request: api::ListChanges,
     ) -> Result<api::ChangeList, ApiError> {
         let version = self.read(caller, request.0, Action::View, None).await?;
-        let _seat = self.admit_list(caller).await?;
+        let _permit = self.admit_list(caller).await?;
         let (state, now) = (&version.state, version.cluster_time_now());
         let mut bytes = 0;
         let mut describe = |change: &coord::AskedChange| {
@@ -206,7 +206,9 @@ impl ApiState {
                 api::Decision::Override { reason } => coord::Decision::Override { reason },
             },
         };
-        let before = self.version_at(api::Freshness::default()).await?;
+        let before = self
+            .version_at(&caller.context, api::Freshness::default())
+            .await?;
         let before = before.state.revision();
         let (revision, missing, change) =
             match self.change(caller, request.mutation, command).await? {

@@ -12,7 +12,8 @@ use quorate_types::{LogIndex, Revision, SessionId};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-use crate::admission::{Admission, Seat, sharer};
+use crate::admission::{Admission, Origin, Permit, sharer};
+use crate::context::CallContext;
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
 use crate::threads::inbox::{Call, Inbox, Responder};
@@ -74,13 +75,22 @@ impl Calls {
         }
     }
 
+    /// Like [`call`](Self::call), for requests that are neither admitted nor traced.
+    pub(crate) async fn ask(&self, request: Request) -> Response {
+        assert!(
+            !matches!(request, Request::Propose(_) | Request::Read),
+            "it needs a context"
+        );
+        self.call(&CallContext::NONE, request).await
+    }
+
     /// Submits a call once it is admitted, and waits for its answer. If the server stops meanwhile,
     /// the outcome is unknown.
-    pub(crate) async fn call(&self, mut request: Request) -> Response {
-        let mut traced = self.traces.of_request();
-        let seat = match &mut request {
-            Request::Propose(proposal) => match self.admit(proposal).await {
-                Ok(seat) => Some(seat),
+    pub(crate) async fn call(&self, context: &CallContext, mut request: Request) -> Response {
+        let mut traced = self.traces.of_request(context.span);
+        let permit = match &mut request {
+            Request::Propose(proposal) => match self.admit(&context.origin, proposal).await {
+                Ok(permit) => Some(permit),
                 Err(refusal) => return Response::Refused(refusal),
             },
             _ => None,
@@ -89,22 +99,24 @@ impl Calls {
             traced.note_admitted();
         }
         let (sender, receiver) = oneshot::channel();
-        // The seat goes with the answer: a command stays in the log although its caller has left.
-        let may_be_slow = seat.as_ref().is_some_and(|it| it.class() != Class::Writes);
+        // The permit goes with the answer: a command stays in the log although its caller has left.
+        let may_be_slow = permit
+            .as_ref()
+            .is_some_and(|it| it.class() != Class::Writes);
         let later = may_be_slow.then(|| (self.clone(), Handle::current()));
-        let responder = move |response, mut seat: Option<Seat>| {
+        let responder = move |response, mut permit: Option<Permit>| {
             let Some((calls, runtime)) = later else {
-                return drop(sender.send((response, seat)));
+                return drop(sender.send((response, permit)));
             };
             if matches!(response, Response::Unknown) {
-                runtime.spawn(calls.hold_until_applied(seat.take()));
+                runtime.spawn(calls.hold_until_applied(permit.take()));
             }
             // This runs on the step thread, and an abandoned answer may hold a million keys.
-            if let Err(abandoned) = sender.send((response, seat)) {
+            if let Err(abandoned) = sender.send((response, permit)) {
                 runtime.spawn_blocking(|| drop(abandoned));
             }
         };
-        self.submit(request, Box::new(|response| responder(response, seat)));
+        self.submit(request, Box::new(|response| responder(response, permit)));
         let response = receiver
             .await
             .map_or(Response::Unknown, |(response, _)| response);
@@ -114,9 +126,9 @@ impl Calls {
         response
     }
 
-    /// A command that timed out may still be in the log. If its seat were free, each retry would
+    /// A command that timed out may still be in the log. If its permit were free, each retry would
     /// put another slow command ahead of the vital ones.
-    async fn hold_until_applied(self, _seat: Option<Seat>) {
+    async fn hold_until_applied(self, _permit: Option<Permit>) {
         let mut last = LogIndex(u64::MAX);
         // Without a leader, callers must be told so, and not wait here.
         while let Some(status) = self.status().await.filter(|it| it.leader.is_some()) {
@@ -129,7 +141,7 @@ impl Calls {
         }
     }
 
-    async fn admit(&self, proposal: &mut Proposal) -> Result<Seat, Refusal> {
+    async fn admit(&self, origin: &Origin, proposal: &mut Proposal) -> Result<Permit, Refusal> {
         let version = self.publisher.version();
         let cost = WriteCost::of(&proposal.command, &version.state);
         let user = match &proposal.command {
@@ -141,21 +153,22 @@ impl Calls {
         let user = sharer(user, &proposal.principal);
         let is_release = releases(&proposal.command, &version.state);
         if cost.class != Class::VitalWrites && !is_release {
-            self.admission.check_rate(&version.state, user.as_str())?;
+            self.admission
+                .check_rate(origin, &version.state, user.as_str())?;
             self.admission.check_witness_log(&proposal.command, cost)?;
         }
         // A waiting call must not keep an old version in memory.
         drop(version);
-        let seat = match is_release {
+        let permit = match is_release {
             // Boxed, or the future of every write would be larger.
-            true => Box::pin(self.admission.admit_release(&user, cost)).await?,
-            false => self.admission.admit_write(&user, cost).await?,
+            true => Box::pin(self.admission.admit_release(*origin, &user, cost)).await?,
+            false => self.admission.admit_write(origin, &user, cost).await?,
         };
         // A list's capacity can be twice its content, and its items larger than their encoding.
         if cost.content_bytes() >= BUFFER_BYTES_MIN as u64 / 4 {
             detach(&mut proposal.command);
         }
-        Ok(seat)
+        Ok(permit)
     }
 
     /// The replica's status.

@@ -34,7 +34,7 @@ macro_rules! forward {
                 caller: Caller,
                 up: ApiStream<NodeUp>,
             ) -> Result<ApiStream<SessionDown>, ApiError> {
-                Ok(node_stream::start(Arc::clone(&self.state), caller, up))
+                Ok(node_stream::start(Arc::clone(&self.state), self.caller(caller), up))
             }
 
             async fn watch_groups(
@@ -42,7 +42,7 @@ macro_rules! forward {
                 caller: Caller,
                 request: WatchGroups,
             ) -> Result<ApiStream<WatchItem>, ApiError> {
-                watch::start(Arc::clone(&self.state), caller, request).await
+                watch::start(Arc::clone(&self.state), self.caller(caller), request).await
             }
 
             async fn watch_routes(
@@ -50,7 +50,7 @@ macro_rules! forward {
                 caller: Caller,
                 request: WatchRoutes,
             ) -> Result<ApiStream<RouteUpdate>, ApiError> {
-                routes::start(Arc::clone(&self.state), caller, request).await
+                routes::start(Arc::clone(&self.state), self.caller(caller), request).await
             }
 
             $(async fn $method(
@@ -58,7 +58,7 @@ macro_rules! forward {
                 caller: Caller,
                 $(request: $request,)?
             ) -> Result<$answer, ApiError> {
-                self.state.$method(&caller, $(identity::<$request>(request))?).await
+                self.state.$method(&self.caller(caller), $(identity::<$request>(request))?).await
             })*
         }
     };

@@ -2,9 +2,9 @@
 
 use quorate_coord::State;
 use quorate_types::{Action, Divergence, TailState};
-use quorate_wire::api::{ApiError, Caller, DivergenceList, ListDivergences};
+use quorate_wire::api::{ApiError, DivergenceList, ListDivergences};
 
-use super::ApiState;
+use super::{ApiState, Caller};
 
 /// How many divergences are open, and how many of those are not saved.
 pub(crate) fn count(state: &State) -> (u32, u32) {
@@ -24,7 +24,7 @@ impl ApiState {
         request: ListDivergences,
     ) -> Result<DivergenceList, ApiError> {
         let version = (self.read(caller, request.freshness, Action::View, None)).await?;
-        let _seat = self.admit_list(caller).await?;
+        let _permit = self.admit_list(caller).await?;
         let is_listed = |it: &&Divergence| {
             let shard = Some(it.tail.shard.name.as_str());
             request

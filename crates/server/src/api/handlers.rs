@@ -65,7 +65,7 @@ impl ApiState {
             .state
             .group(&request.group)
             .ok_or_else(|| no_group(&request.group))?;
-        self.check_answer(group.contenders.values())?;
+        self.check_answer(caller, group.contenders.values())?;
         Ok(api::GroupDetail {
             revision: version.state.revision(),
             group: convert::group_view(&version.state, group),
@@ -82,7 +82,7 @@ impl ApiState {
         let version = self
             .read(caller, request.freshness, Action::View, prefix)
             .await?;
-        let _seat = self.admit_list(caller).await?;
+        let _permit = self.admit_list(caller).await?;
         let limit =
             usize::try_from(request.limit.clamp(1, api::PAGE_MAX)).expect("a page is short");
         let mut groups = Vec::new();
@@ -170,8 +170,8 @@ impl ApiState {
         freshness: Freshness,
     ) -> Result<api::NodeList, ApiError> {
         let version = self.read(caller, freshness, Action::View, None).await?;
-        let _seat = self.admit_list(caller).await?;
-        self.check_answer(version.state.nodes().map(|node| &node.spec))?;
+        let _permit = self.admit_list(caller).await?;
+        self.check_answer(caller, version.state.nodes().map(|node| &node.spec))?;
         let nodes = version
             .state
             .nodes()
@@ -221,7 +221,7 @@ impl ApiState {
         request: api::GetHistory,
     ) -> Result<api::HistoryDocument, ApiError> {
         self.contact.caught_up().await?;
-        let _seat = self.admit_list(caller).await?;
+        let _permit = self.admit_list(caller).await?;
         // It may visit a million groups, so other tasks of this thread move to another one.
         let report = tokio::task::block_in_place(|| {
             self.history_report(&caller.principal, request.since_ms)
@@ -248,11 +248,11 @@ impl ApiState {
                 format!("server {to} is not a member; the members are {members:?}"),
             ));
         }
-        self.record_transfer(caller.principal.clone(), request.to)
+        self.record_transfer(&caller.context, caller.principal.clone(), request.to)
             .await;
         match self
             .calls
-            .call(Request::TransferLeader { to: request.to })
+            .ask(Request::TransferLeader { to: request.to })
             .await
         {
             Response::Transferring => Ok(()),
@@ -307,9 +307,9 @@ impl ApiState {
         let version = self
             .read(caller, request.0, Action::ChangeAccess, None)
             .await?;
-        let _seat = self.admit_list(caller).await?;
+        let _permit = self.admit_list(caller).await?;
         let state = &version.state;
-        self.check_answer(state.grants())?;
+        self.check_answer(caller, state.grants())?;
         let roles = state.grants().filter_map(|(user, grant)| {
             // Other names belong to users of the key space alone.
             let user = Principal::new(user).ok()?;

@@ -18,12 +18,13 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use quorate_types::{Action, Principal};
-use quorate_wire::api::{ApiError, ApiErrorKind, Caller, Freshness};
+use quorate_wire::api::{ApiError, ApiErrorKind, Freshness};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use self::cache::Cache;
-use super::ApiState;
+use super::{ApiState, Caller};
+use crate::context::CallContext;
 use crate::publish::Version;
 
 const LIMIT_DEFAULT: usize = 50;
@@ -172,6 +173,7 @@ pub(crate) fn routes(api: &Arc<ApiState>) -> Router {
 async fn answer(
     api: Arc<ApiState>,
     cache: &Arc<Cache>,
+    context: &CallContext,
     principal: Principal,
     uri: Uri,
 ) -> Result<String, ApiError> {
@@ -185,14 +187,17 @@ async fn answer(
             "`limit` must be 1 to {LIMIT_MAX}; follow `next` for more"
         )));
     }
-    let confirmed =
-        tokio::time::timeout(CONFIRM_TIMEOUT, api.version_at(Freshness::default())).await;
+    let confirmed = tokio::time::timeout(
+        CONFIRM_TIMEOUT,
+        api.version_at(context, Freshness::default()),
+    )
+    .await;
     let is_stale = !confirmed.is_ok_and(|it| it.is_ok());
     let rights = {
         let state = &api.publisher.version().state;
         api.calls
             .admission
-            .check_rate(state, principal.as_str())
+            .check_rate(&context.origin, state, principal.as_str())
             .map_err(super::refusal::of)?;
         (state.is_guarded(), state.auth().revision())
     };
@@ -201,7 +206,8 @@ async fn answer(
         let caller = Caller {
             principal,
             trace: Default::default(),
-            timeout: None,
+            // The answer is computed for all who ask the same.
+            context: CallContext::NONE,
         };
         let (ask, began) = (
             Ask {
@@ -230,6 +236,7 @@ async fn answer(
 async fn serve(
     State((api, cache)): State<(Arc<ApiState>, Arc<Cache>)>,
     Extension(principal): Extension<Principal>,
+    Extension(context): Extension<CallContext>,
     uri: Uri,
 ) -> Response {
     let headers = [
@@ -237,7 +244,7 @@ async fn serve(
         (header::CACHE_CONTROL, "no-store"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    let error = match answer(api, &cache, principal, uri).await {
+    let error = match answer(api, &cache, &context, principal, uri).await {
         Ok(answer) => return (headers, answer).into_response(),
         Err(error) => error,
     };

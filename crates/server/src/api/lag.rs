@@ -5,9 +5,9 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use quorate_types::{Action, GroupName};
-use quorate_wire::api::{ApiError, Caller, Done, ReplicaLag, ReportLag};
+use quorate_wire::api::{ApiError, Done, ReplicaLag, ReportLag};
 
-use super::{ApiState, no_group};
+use super::{ApiState, Caller, no_group};
 
 const KEPT: Duration = Duration::from_secs(15);
 const REPLICAS_MAX: usize = 32;

@@ -6,23 +6,23 @@ use quorate_types::RequestId;
 use quorate_wire::api::{ApiError, ApiErrorKind, Freshness};
 
 use super::ApiState;
-use crate::admission::ORIGIN;
+use crate::context::CallContext;
 
 /// Allows for the time that a retry takes from its client to the log.
 const TRANSIT_MS: u64 = 5_000;
 
 impl ApiState {
-    /// Returns the outcome of an earlier attempt, or `None` if the current call may be proposed.
+    /// Returns the outcome of an earlier attempt, or `None` if the call may be proposed.
     pub(super) async fn recall_late_retry(
         &self,
+        context: &CallContext,
         id: RequestId,
     ) -> Result<Option<Outcome>, ApiError> {
-        let age_ms = ORIGIN.try_get().ok().and_then(|it| it.retry_age_ms);
-        let age_ms = age_ms.unwrap_or(0).saturating_add(TRANSIT_MS);
+        let age_ms = (context.origin.retry_age_ms.unwrap_or(0)).saturating_add(TRANSIT_MS);
         if age_ms < DEDUP_KEPT_MS_MIN {
             return Ok(None);
         }
-        let state = &self.version_at(Freshness::default()).await?.state;
+        let state = &self.version_at(context, Freshness::default()).await?.state;
         match state.request_outcome(id) {
             None if state.may_have_forgotten_request(age_ms) => Err(ApiError::new(
                 ApiErrorKind::UnknownOutcome,

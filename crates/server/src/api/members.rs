@@ -36,7 +36,7 @@ impl ApiState {
         let change = Box::new(change);
         match self
             .calls
-            .call(Request::ChangeMembers { change, dry_run })
+            .ask(Request::ChangeMembers { change, dry_run })
             .await
         {
             Response::Members(configuration) => Ok(configuration),

@@ -14,16 +14,16 @@ use quorate_replica::{Request, Response};
 use quorate_types::{
     Action, ContractVersion, DirectiveSeq, Principal, RequestId, Revision, SessionKey,
 };
-use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, NodeDown, NodeUp, SessionDown};
+use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, NodeDown, NodeUp, SessionDown};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{ApiState, REACH_TIMEOUT, convert, overdue, refusal};
+use super::{ApiState, Caller, REACH_TIMEOUT, convert, overdue, refusal};
 use crate::access::StandingRight;
-use crate::admission::{ORIGIN, footprint};
 use crate::contact::lagging;
+use crate::context::CallContext;
 use crate::etcd::line::waits_in_vain;
 use crate::publish::Batch;
 
@@ -52,15 +52,15 @@ pub(super) fn start(
     up: ApiStream<NodeUp>,
 ) -> ApiStream<SessionDown> {
     let (down, receiver) = mpsc::channel(QUEUE_ITEMS);
-    let origin = ORIGIN.try_get().unwrap_or_default();
-    tokio::spawn(footprint::inherit(ORIGIN.scope(origin, async move {
+    let context = caller.context.clone();
+    tokio::spawn(context.charge(async move {
         api.metrics.node_streams.increment(1.0);
         tokio::select! {
             End = run(&api, caller, up, &down) => {}
             () = down.closed() => {}
         }
         api.metrics.node_streams.decrement(1.0);
-    })));
+    }));
     Box::pin(ReceiverStream::new(receiver))
 }
 
@@ -225,7 +225,7 @@ async fn resume(
     api.await_leader(caller).await?;
     if api.role.borrow().leader != Some(api.own) && api.contact.check_lag(DOUBT_TIME).is_err() {
         // It may hear the leader without reaching it. Give the node time to find a better server.
-        drop(tokio::time::timeout(DOUBT_TIME, api.read_index()).await);
+        drop(tokio::time::timeout(DOUBT_TIME, api.read_index(&caller.context)).await);
     }
     let mut version = api.publisher.version();
     if version
@@ -233,7 +233,7 @@ async fn resume(
         .session(session.id)
         .is_none_or(|found| found.key != session)
     {
-        let index = api.read_index().await?;
+        let index = api.read_index(&caller.context).await?;
         let reached = api.publisher.reached(index, Revision::ZERO);
         let late = |_| {
             ApiError::new(ApiErrorKind::Behind, "this server did not catch up in time")
@@ -675,16 +675,17 @@ impl<'a> NodeStream<'a> {
             command,
         );
         let (calls, answers) = (self.api.calls.clone(), self.answers.clone());
-        let mut calling = Box::pin(ORIGIN.scope(ORIGIN.get(), async move {
-            let response = calls.call(request).await;
+        let context = CallContext::detached(self.caller.context.origin);
+        let mut calling = Box::pin(async move {
+            let response = calls.call(&context, request).await;
             drop(answers.send(Answer::Request {
                 seq,
                 closes,
                 response,
             }));
-        }));
+        });
         // It begins here, in the stream's order. It ends in a task of its own, because a node that
-        // stops reading must not keep a seat.
+        // stops reading must not keep a permit.
         if (&mut calling).now_or_never().is_none() {
             tokio::spawn(calling);
         }

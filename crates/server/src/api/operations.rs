@@ -6,15 +6,14 @@ use quorate_coord::{Command, Operation, OperationCommand, Rejection, Reply, Stat
 use quorate_text::Text;
 use quorate_types::{Action, NodeName, OperationNumber};
 use quorate_wire::api::{
-    AgentDetail, AgentOrder, AgentOrders, AgentView, ApiError, ApiErrorKind, Caller,
-    CancelOperation, Done, EndStep, ExcludeNode, ForgetAgent, Freshness, ListOperations,
-    ListSetAgents, Mutation, OfferAgent, OfferSteps, OperationDetail, OperationDetails,
-    OperationList, OperationStarted, OperationStatus, OperationView, ReportStep, SetAgents,
-    StartOperation, StartPacedOperation, SteerOperation, StepDetail, StepOrders, StepStatus,
-    StepView, TakeSteps,
+    AgentDetail, AgentOrder, AgentOrders, AgentView, ApiError, ApiErrorKind, CancelOperation, Done,
+    EndStep, ExcludeNode, ForgetAgent, Freshness, ListOperations, ListSetAgents, Mutation,
+    OfferAgent, OfferSteps, OperationDetail, OperationDetails, OperationList, OperationStarted,
+    OperationStatus, OperationView, ReportStep, SetAgents, StartOperation, StartPacedOperation,
+    SteerOperation, StepDetail, StepOrders, StepStatus, StepView, TakeSteps,
 };
 
-use super::{ApiState, refusal, unexpected};
+use super::{ApiState, Caller, refusal, unexpected};
 use crate::publish::Version;
 
 fn status(operation: &Operation) -> OperationStatus {
@@ -202,9 +201,14 @@ impl ApiState {
     }
 
     /// Checks that a [`list`] fits in memory.
-    fn check_list(&self, state: &State, wanted: Option<OperationNumber>) -> Result<(), ApiError> {
-        self.check_answer(state.agents())?;
-        self.check_answer(state.operations().filter(|it| Some(it.0) == wanted))
+    fn check_list(
+        &self,
+        caller: &Caller,
+        state: &State,
+        wanted: Option<OperationNumber>,
+    ) -> Result<(), ApiError> {
+        self.check_answer(caller, state.agents())?;
+        self.check_answer(caller, state.operations().filter(|it| Some(it.0) == wanted))
     }
 
     pub(super) async fn list_operations(
@@ -215,8 +219,8 @@ impl ApiState {
         let version = self
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
-        let _seat = self.admit_list(caller).await?;
-        self.check_list(&version.state, request.number)?;
+        let _permit = self.admit_list(caller).await?;
+        self.check_list(caller, &version.state, request.number)?;
         list(&version, request.number)
     }
 
@@ -229,9 +233,9 @@ impl ApiState {
             .read(caller, request.freshness, Action::View, Some(""))
             .await?;
         let state = &version.state;
-        let _seat = self.admit_list(caller).await?;
-        self.check_list(state, request.number)?;
-        self.check_answer(state.known_agents())?;
+        let _permit = self.admit_list(caller).await?;
+        self.check_list(caller, state, request.number)?;
+        self.check_answer(caller, state.known_agents())?;
         let list = list(&version, request.number)?;
         if !state.has_planners() {
             return Ok(list.into());
@@ -280,7 +284,10 @@ impl ApiState {
         let is_of_set = |node: &NodeName| {
             node.as_str().ends_with(&suffix) && state.may_agent_serve(node, &prefix)
         };
-        self.check_answer(state.known_agents().filter(|(node, _)| is_of_set(node)))?;
+        self.check_answer(
+            caller,
+            state.known_agents().filter(|(node, _)| is_of_set(node)),
+        )?;
         Ok(SetAgents::new(agent_details(state, is_of_set)))
     }
 
@@ -319,7 +326,13 @@ impl ApiState {
         let session = request.session;
         let version = self.version_for_agent(caller, &request).await?;
         let has_agent = |it: &Version| it.state.agents().any(|(_, it)| it.session == session.id);
-        if !has_agent(&version) && !has_agent(&*self.version_at(Freshness::default()).await?) {
+        if !has_agent(&version)
+            && !has_agent(
+                &*self
+                    .version_at(&caller.context, Freshness::default())
+                    .await?,
+            )
+        {
             let why = "the servers know no offer of this session, as after a restore";
             return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
         }
@@ -398,7 +411,7 @@ impl ApiState {
         // An agent relies on "no news" too, so a server that lags or is cut off must not say it.
         let is_current = async {
             self.await_leader(caller).await?;
-            self.version_at(Freshness::default()).await
+            self.version_at(&caller.context, Freshness::default()).await
         };
         let news = self.after(caller, session, request.known, State::ordered_at);
         let (waited, current) = tokio::try_join!(news, is_current)?;

@@ -2,9 +2,10 @@
 
 use quorate_coord::{Command, Overload, OverloadCommand};
 use quorate_types::Action;
-use quorate_wire::api::{ApiError, Caller, GetOverload, OverloadView};
+use quorate_wire::api::{ApiError, GetOverload, OverloadView};
 
-use super::ApiState;
+use super::{ApiState, Caller};
+use crate::context::CallContext;
 
 /// Why the mode is what it is: a pin first, then each overloaded server.
 pub(super) fn reasons(overload: &Overload) -> Vec<String> {
@@ -21,7 +22,7 @@ impl ApiState {
         request: GetOverload,
     ) -> Result<OverloadView, ApiError> {
         // No rate limit applies: this is how a limited user finds out why it is refused.
-        let version = self.version_at(request.freshness).await?;
+        let version = self.version_at(&caller.context, request.freshness).await?;
         crate::access::allow(&version.state, &caller.principal, Action::View, None)?;
         let overload = version.state.overload();
         let mut reasons = reasons(overload);
@@ -43,6 +44,7 @@ impl ApiState {
     /// Proposes this server's own word about load, and waits until it sees the effect. The caller
     /// tries again if there is none.
     pub(crate) async fn report_load(&self, command: OverloadCommand) {
-        self.propose_own(Command::Overload(command)).await;
+        self.propose_own(&CallContext::NONE, Command::Overload(command))
+            .await;
     }
 }

@@ -5,12 +5,10 @@ use std::time::Duration;
 use quorate_coord as coord;
 use quorate_replica::{Refusal, Request, Response};
 use quorate_types::{Action, GroupName, SessionKey};
-use quorate_wire::api::{
-    self, ApiError, ApiErrorKind, Caller, Freshness, Phase, ProveTenure, SignedProof,
-};
+use quorate_wire::api::{self, ApiError, ApiErrorKind, Freshness, Phase, ProveTenure, SignedProof};
 use quorate_wire::{ProofKeys, TenureProof, issuer};
 
-use super::{ApiState, no_group, refusal};
+use super::{ApiState, Caller, no_group, refusal};
 use crate::{access, clock};
 
 /// What a proof says of the state: the holder's session, and all but the times.
@@ -64,7 +62,9 @@ impl ApiState {
         caller: &Caller,
         request: ProveTenure,
     ) -> Result<SignedProof, ApiError> {
-        let version = self.version_at(Freshness::default()).await?;
+        let version = self
+            .version_at(&caller.context, Freshness::default())
+            .await?;
         let state = &version.state;
         self.check_key(state)?;
         // Even the reason for a refusal would tell who leads another team's group.
@@ -117,7 +117,7 @@ impl ApiState {
         session: SessionKey,
         group: &GroupName,
     ) -> Result<Duration, ApiError> {
-        match self.calls.call(Request::SessionAge { session }).await {
+        match self.calls.ask(Request::SessionAge { session }).await {
             Response::SessionAge {
                 remaining_ms: Some(left_ms),
                 ..
@@ -139,7 +139,7 @@ impl ApiState {
         caller: &Caller,
         request: api::ListKeys,
     ) -> Result<ProofKeys, ApiError> {
-        let version = self.version_at(request.0).await?;
+        let version = self.version_at(&caller.context, request.0).await?;
         access::allow(&version.state, &caller.principal, Action::View, None)?;
         Ok(self.proof_keys(&version.state))
     }

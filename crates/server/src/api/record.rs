@@ -10,13 +10,13 @@ use quorate_replica::admission::Use;
 use quorate_storage::{RecordNames, RecordReader};
 use quorate_types::{Action, Principal};
 use quorate_wire::api::{
-    ApiError, ApiErrorKind, Caller, ListKeys, ProveRecord, ProvenRecord, ReadRecord, RecordPage,
+    ApiError, ApiErrorKind, ListKeys, ProveRecord, ProvenRecord, ReadRecord, RecordPage,
     RecordProof,
 };
 
-use super::{ApiState, REACH_TIMEOUT, refusal};
-use crate::admission::ORIGIN;
+use super::{ApiState, Caller, REACH_TIMEOUT, refusal};
 use crate::admission::blocking::read_aside;
+use crate::context::CallContext;
 
 /// Most pages that are searched for a name in one call, so that each ends soon.
 const PAGES_TOGETHER: usize = 8;
@@ -83,13 +83,15 @@ impl ApiState {
     /// Reads the files on a blocking thread, as one of the user's range reads.
     async fn read_files<T: Send + 'static>(
         &self,
+        context: &CallContext,
         user: &Principal,
         reader: &RecordReader,
         work: impl FnOnce(&RecordReader) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
         let (admission, reader) = (Arc::clone(&self.calls.admission), reader.clone());
-        let origin = ORIGIN.try_get().unwrap_or_default();
-        let read = read_aside(admission, user.clone(), origin, move || work(&reader));
+        let read = read_aside(admission, user.clone(), context.origin, move || {
+            work(&reader)
+        });
         read.await.map_err(refusal::of)
     }
 
@@ -125,7 +127,7 @@ impl ApiState {
             self.record.expired_before(state),
         );
         let admission = Arc::clone(&self.calls.admission);
-        let read = self.read_files(&caller.principal, &reader, move |reader| {
+        let read = self.read_files(&caller.context, &caller.principal, &reader, move |reader| {
             let first = reader.first_kept(expired);
             request.from = request.from.max(first);
             let found = find(reader, &names, &request).map_err(|damaged| {
@@ -174,10 +176,16 @@ impl ApiState {
                 format!("the audit log has {size} items, so there is no proof for {asked}");
             return Err(ApiError::invalid(message));
         }
-        let proof = self.read_files(&caller.principal, &reader, move |it| match request.what {
-            ProvenRecord::Item(number) => it.prove_item(number),
-            ProvenRecord::Continues(before) => it.prove_continuation(before),
-        });
+        let proof =
+            self.read_files(
+                &caller.context,
+                &caller.principal,
+                &reader,
+                move |it| match request.what {
+                    ProvenRecord::Item(number) => it.prove_item(number),
+                    ProvenRecord::Continues(before) => it.prove_continuation(before),
+                },
+            );
         Ok(RecordProof {
             hashes: proof
                 .await?
@@ -193,7 +201,7 @@ impl ApiState {
         request: ListKeys,
     ) -> Result<KeyHistory, ApiError> {
         self.read(caller, request.0, Action::View, None).await?;
-        self.endorse_keys().await;
+        self.endorse_keys(&caller.context).await;
         // An export made before the others have signed a new key could never be verified.
         let vouched = async {
             let mut version = self.publisher.version();
@@ -226,6 +234,7 @@ impl ApiState {
     /// Hashes of complete subtrees over 256^`level` items each. `None` if the tree is too small.
     pub(crate) async fn hashes(
         &self,
+        context: &CallContext,
         user: &Principal,
         level: u32,
         from: u64,
@@ -238,7 +247,9 @@ impl ApiState {
         if needed.is_none_or(|it| it > reader.tree.size()) {
             return Ok(None);
         }
-        let hashes = self.read_files(user, &reader, move |it| it.tile(level, from, count));
+        let hashes = self.read_files(context, user, &reader, move |it| {
+            it.tile(level, from, count)
+        });
         let hashes = hashes
             .await?
             .ok_or_else(|| self.damaged("the tile is wrong"))?;
@@ -249,20 +260,32 @@ impl ApiState {
     /// because operators use it to replace a leader that cannot commit.
     pub(crate) async fn record_transfer(
         &self,
+        context: &CallContext,
         user: Principal,
         to: Option<quorate_types::ReplicaId>,
     ) {
         // A transfer to a server that cannot lead is refused, so do not record it.
         let may_lead = to.is_none_or(|it| self.membership.borrow().configuration.may_lead(it));
         if may_lead && self.publisher.version().state.is_recorded() {
-            let recording = self.propose_as(user, Command::Audit(AuditCommand::TransferLeader(to)));
+            let recording = self.propose_as(
+                context,
+                user,
+                Command::Audit(AuditCommand::TransferLeader(to)),
+            );
             let _ = tokio::time::timeout(std::time::Duration::from_secs(1), recording).await;
         }
     }
 
     /// Records that a user downloads a snapshot. Without that, the download must not begin.
-    pub(crate) async fn record_download(&self, state: &State, user: Principal) -> bool {
+    pub(crate) async fn record_download(
+        &self,
+        context: &CallContext,
+        state: &State,
+        user: Principal,
+    ) -> bool {
         let command = Command::Audit(AuditCommand::DownloadSnapshot);
-        !state.is_recorded() || !state.has_planners() || self.propose_as(user, command).await
+        !state.is_recorded()
+            || !state.has_planners()
+            || self.propose_as(context, user, command).await
     }
 }

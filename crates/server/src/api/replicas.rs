@@ -3,11 +3,11 @@
 use quorate_coord::{Command, NameCommand, Reply, RequestKey, ShardCommand};
 use quorate_types::Action;
 use quorate_wire::api::{
-    AcceptLoss, ApiError, BlockedGroup, BlockedList, CONTRACT, Caller, Done, HostReplicas,
-    ListBlocked, Moving, ReleaseName, ReportReplicas, RequestDone,
+    AcceptLoss, ApiError, BlockedGroup, BlockedList, CONTRACT, Done, HostReplicas, ListBlocked,
+    Moving, ReleaseName, ReportReplicas, RequestDone,
 };
 
-use super::{ApiState, convert, explain, refusal};
+use super::{ApiState, Caller, convert, explain, refusal};
 
 impl ApiState {
     /// Proposes a command that is harmless to repeat, so it takes no place among the request ids.
@@ -19,7 +19,7 @@ impl ApiState {
         let command = Command::Shards(command);
         if self.publisher.version().state.feature_level() < command.feature_level() {
             // A server that has just started may not know yet that the level has risen.
-            self.version_at(Default::default()).await?;
+            self.version_at(&caller.context, Default::default()).await?;
         }
         let proposed = self.propose(caller, RequestKey::Unkeyed, CONTRACT, command);
         convert::request_done(proposed.await?.0)

@@ -8,14 +8,15 @@ use std::time::Duration;
 
 use quorate_coord::{Rejection, State};
 use quorate_types::{Action, GroupName, Revision};
-use quorate_wire::api::{ApiError, ApiStream, Caller, Freshness, RouteUpdate, WatchRoutes};
+use quorate_wire::api::{ApiError, ApiStream, Freshness, RouteUpdate, WatchRoutes};
 use tokio::sync::mpsc;
 
 use super::deltas::Delta;
 use super::pulled::pulled;
 use super::watch::OpenStream;
-use super::{ApiState, refusal};
+use super::{ApiState, Caller, refusal};
 use crate::access::StandingRight;
+use crate::context::CallContext;
 use crate::publish::Version;
 
 /// About the most bytes in one part of an update.
@@ -34,10 +35,11 @@ pub(super) async fn start(
         min_revision: request.min_revision,
         stale_ok: true,
     };
-    let version = api.version_at(freshness).await?;
+    let version = api.version_at(&caller.context, freshness).await?;
     if check_set(&version.state, &request.set).is_err() {
         // This server may not know the set yet.
-        api.version_at(Freshness::default()).await?;
+        api.version_at(&caller.context, Freshness::default())
+            .await?;
     }
     let prefix = Some(format!("{}/", request.set));
     let right = StandingRight::new(caller.principal, Action::View, prefix);
@@ -87,7 +89,7 @@ async fn watch(
             _ = assignments.changed() => {}
             _ = idle.tick() => {
                 // A server that is cut off must not keep its watchers on old routes.
-                api.version_at(Freshness::default()).await?;
+                api.version_at(&CallContext::NONE, Freshness::default()).await?;
                 is_idle = true;
             }
             batch = api.publisher.next(&mut place) => match batch {

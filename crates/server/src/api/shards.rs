@@ -6,12 +6,12 @@ use std::time::Duration;
 use quorate_coord::{Command, Shard, State};
 use quorate_types::{Action, GroupName, LogIndex, NodeName, ReplicaStatus, Revision};
 use quorate_wire::api::{
-    ApiError, Caller, CreateShards, Done, FinishMerge, Freshness, HostShards, ListShards, Mutation,
+    ApiError, CreateShards, Done, FinishMerge, Freshness, HostShards, ListShards, Mutation,
     PAGE_MAX, PageShards, ReplicaView, SetHealth, ShardHostView, ShardList, ShardNews, ShardPage,
     ShardSetView, ShardView, SteerShards, TakeShards,
 };
 
-use super::{ApiState, PAGE_BYTES, refusal};
+use super::{ApiState, Caller, PAGE_BYTES, refusal};
 use crate::access::may_view;
 
 /// How long the answer to an order waits for its placement.
@@ -96,9 +96,12 @@ pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Ve
 
 impl ApiState {
     /// Checks that an [`overview`] fits in memory.
-    pub(super) fn check_overview(&self, state: &State) -> Result<(), ApiError> {
+    pub(super) fn check_overview(&self, caller: &Caller, state: &State) -> Result<(), ApiError> {
         let sets = state.shard_sets().map(|it| (Some(it), None));
-        self.check_answer(sets.chain(state.shard_hosts().map(|it| (None, Some(it)))))
+        self.check_answer(
+            caller,
+            sets.chain(state.shard_hosts().map(|it| (None, Some(it)))),
+        )
     }
 
     /// Commits an order and waits briefly for the planner, so that the caller's next read shows the
@@ -165,8 +168,8 @@ impl ApiState {
                 ..ShardList::default()
             });
         }
-        let _seat = self.admit_list(caller).await?;
-        self.check_overview(state)?;
+        let _permit = self.admit_list(caller).await?;
+        self.check_overview(caller, state)?;
         let (sets, hosts) = overview(state, caller);
         let mut shards = Vec::new();
         if let Some(set) = &request.set {
@@ -205,7 +208,7 @@ impl ApiState {
             .read(caller, request.freshness, Action::View, on.as_deref())
             .await?;
         let state = &version.state;
-        let _seat = self.admit_list(caller).await?;
+        let _permit = self.admit_list(caller).await?;
         let mut page = ShardPage::new(state.revision(), Vec::new(), None, Vec::new());
         let Some(set) = &request.set else {
             for (set, it) in state.shard_health(version.cluster_time_now()) {
@@ -274,7 +277,9 @@ impl ApiState {
         if !is_live || known == Revision::ZERO || version.state.shards_changed_at() > known {
             // Nodes delete data by this answer, and give up on an error. A lagging server may not
             // know the session yet, or a shard that another server has already assigned.
-            version = self.version_at(Freshness::default()).await?;
+            version = self
+                .version_at(&caller.context, Freshness::default())
+                .await?;
         }
         let state = &version.state;
         crate::access::allow_waiter(state, &caller.principal, session)?;

@@ -82,7 +82,10 @@ impl ApiState {
             .expect("it is never closed")
     }
 
-    pub(super) async fn status(&self, caller: &api::Caller) -> Result<api::ServerStatus, ApiError> {
+    pub(super) async fn status(
+        &self,
+        caller: &super::Caller,
+    ) -> Result<api::ServerStatus, ApiError> {
         let pending = self.pending(&caller.principal).await;
         let status = self.replica_status().await?;
         let version = self.publisher.version();

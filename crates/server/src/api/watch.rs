@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_types::{Action, LogIndex, Revision};
-use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, Caller, WatchGroups, WatchItem};
+use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, WatchGroups, WatchItem};
 use tokio::sync::mpsc;
 
 use super::deltas::Delta;
 use super::pulled::pulled;
-use super::{ApiState, REACH_TIMEOUT, convert};
+use super::{ApiState, Caller, REACH_TIMEOUT, convert};
 use crate::access::StandingRight;
 use crate::admission::turn::SnapshotTurn;
 use crate::contact::{NO_LEADER_TIME, WATCH_LAG_MAX};
@@ -49,7 +49,11 @@ pub(super) async fn start(
         return Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100));
     }
     let prefix = Some(request.prefix.clone());
-    let turn = SnapshotTurn::new(Arc::clone(&api.calls.admission), caller.principal.clone());
+    let turn = SnapshotTurn::new(
+        Arc::clone(&api.calls.admission),
+        caller.context.origin,
+        caller.principal.clone(),
+    );
     let mut right = StandingRight::new(caller.principal, Action::View, prefix);
     right.check(&api.publisher.version().state)?;
     Ok(pulled(|sender| async move {

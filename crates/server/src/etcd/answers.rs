@@ -16,13 +16,13 @@ use tonic::Status;
 
 use super::{Caller, Etcd, MESSAGE_BYTES_MAX};
 pub(super) use crate::admission::LARGE_BYTES;
-use crate::admission::{Counted, Seat, answer_copies};
+use crate::admission::{Counted, Permit};
 use crate::http::headers::GRPC_STATUS;
 
-/// Marks an answer as large, and holds its read's seat until it is encoded.
+/// Marks an answer as large, and holds its read's permit until it is encoded.
 #[derive(Clone)]
 pub(super) struct Large {
-    _seat: Option<Arc<Seat>>,
+    _permit: Option<Arc<Permit>>,
     /// A write's memory, which encoding needs too.
     pub(super) reserved: Option<Arc<[Counted]>>,
     /// Counts the answer until the client port has it.
@@ -48,40 +48,44 @@ impl Etcd {
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
         let admission = Arc::clone(&self.api.calls.admission);
-        let seat = admission.admit_read(class, &caller.sharer()).await?;
-        let copies = answer_copies();
+        let (origin, backlog) = (&caller.context.origin, caller.context.backlog());
+        let permit = admission
+            .admit_read(origin, backlog, class, &caller.sharer())
+            .await?;
+        let copies = caller.context.answer_copies();
         let checked = move || {
             let (answer, bytes) = work()?;
             admission.check(Use::Answer(copies * bytes))?;
             Ok((answer, bytes))
         };
-        self.build_aside(Some(seat), checked).await
+        self.build_aside(caller, Some(permit), checked).await
     }
 
-    /// Builds an answer on a blocking thread. That of a write has no seat, since it cannot be
+    /// Builds an answer on a blocking thread. That of a write has no permit, since it cannot be
     /// refused.
     pub(super) async fn build_aside<T: Send + 'static>(
         &self,
-        seat: Option<Seat>,
+        caller: &Caller,
+        permit: Option<Permit>,
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
-        // The thread keeps the seat, because it goes on although its caller has left.
-        let (built, seat) = tokio::task::spawn_blocking(move || (work(), seat))
+        // The thread keeps the permit, because it goes on although its caller has left.
+        let (built, permit) = tokio::task::spawn_blocking(move || (work(), permit))
             .await
             .map_err(|_| Status::internal("quorate: the read failed; see the server's log"))?;
         let (answer, bytes) = built?;
         let mut response = tonic::Response::new(answer);
         if bytes >= LARGE_BYTES {
-            let _seat = seat.map(Arc::new);
+            let _permit = permit.map(Arc::new);
             let unsent = Arc::new(
                 self.api
                     .calls
                     .admission
                     .memory
-                    .count_unsent(answer_copies() * bytes),
+                    .count_unsent(caller.context.answer_copies() * bytes),
             );
             response.extensions_mut().insert(Large {
-                _seat,
+                _permit,
                 reserved: None,
                 unsent,
             });

@@ -15,7 +15,7 @@ use tonic::{Request, Response, Status};
 
 use super::token::Token;
 use super::{Caller, Etcd, check_size, convert, errors};
-use crate::admission::answer_copies;
+use crate::context::CallContext;
 use crate::publish::Version;
 
 /// Bytes of the key that tokens are signed with.
@@ -131,8 +131,9 @@ impl Etcd {
         names: impl FnOnce(&AuthStore) -> Result<Vec<&str>, AuthError> + Send + 'static,
         answer: impl FnOnce(Vec<String>) -> T + Send + 'static,
     ) -> Result<Response<T>, Status> {
-        let (api, copies) = (Arc::clone(&self.api), 2 * answer_copies());
-        self.aside(&self.caller(request)?, move || {
+        let caller = self.caller(request)?;
+        let (api, copies) = (Arc::clone(&self.api), 2 * caller.context.answer_copies());
+        self.aside(&caller, move || {
             let version = api.publisher.version();
             let names = names(version.state.auth()).map_err(|it| errors::of_auth(&it))?;
             let bytes: usize = names.iter().map(|it| it.len() + size_of::<String>()).sum();
@@ -171,7 +172,8 @@ impl Auth for Etcd {
     ) -> Result<Response<pb::AuthStatusResponse>, Status> {
         // Callers ask this to find out whether they have to log in.
         check_size(request.get_ref())?;
-        let version = self.read(&Caller::own(), false).await?;
+        let own = Caller::own(CallContext::of(request.extensions()).clone());
+        let version = self.read(&own, false).await?;
         let auth = version.state.auth();
         Ok(Response::new(pb::AuthStatusResponse {
             header: Some(self.header(version.state.kv().revision())),
@@ -186,8 +188,9 @@ impl Auth for Etcd {
     ) -> Result<Response<pb::AuthenticateResponse>, Status> {
         check_size(request.get_ref())?;
         // Ignore the request's token: clients send their old one when they ask for another.
+        let own = Caller::own(CallContext::of(request.extensions()).clone());
         let pb::AuthenticateRequest { name, password } = request.into_inner();
-        let version = self.read(&Caller::own(), false).await?;
+        let version = self.read(&own, false).await?;
         let auth = version.state.auth();
         let Some(key) = auth.token_key() else {
             return Err(errors::of_auth(&AuthError::NotEnabled));
@@ -197,7 +200,7 @@ impl Auth for Etcd {
         if has_no_password
             || !self
                 .passwords
-                .matches(&name, password, stored.flatten())
+                .matches(&own.context.origin, &name, password, stored.flatten())
                 .await?
         {
             // An unknown name may be a password in the wrong field.
@@ -232,6 +235,7 @@ impl Auth for Etcd {
         &self,
         request: Request<pb::AuthUserAddRequest>,
     ) -> Result<Response<pb::AuthUserAddResponse>, Status> {
+        let origin = CallContext::of(request.extensions()).origin;
         check_size(request.get_ref())?;
         let caller = self.caller(&request)?;
         // Check the right first, since hashing a password is expensive.
@@ -241,7 +245,7 @@ impl Auth for Etcd {
             Some(options) if options.no_password => None,
             _ => Some(
                 self.passwords
-                    .choose(request.password, &request.hashed_password)
+                    .choose(&origin, request.password, &request.hashed_password)
                     .await?,
             ),
         };
@@ -298,6 +302,7 @@ impl Auth for Etcd {
         &self,
         request: Request<pb::AuthUserChangePasswordRequest>,
     ) -> Result<Response<pb::AuthUserChangePasswordResponse>, Status> {
+        let origin = CallContext::of(request.extensions()).origin;
         check_size(request.get_ref())?;
         let caller = self.caller(&request)?;
         self.consult(&request, AuthStore::check_admin).await?;
@@ -318,7 +323,7 @@ impl Auth for Etcd {
         }
         let password = self
             .passwords
-            .choose(request.password, &request.hashed_password)
+            .choose(&origin, request.password, &request.hashed_password)
             .await?;
         let change = AuthChange::ChangePassword { name, password };
         let header = self.change_as(&caller, change).await?;

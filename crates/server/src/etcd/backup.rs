@@ -114,7 +114,11 @@ impl Etcd {
             .and_then(|it| Principal::new(&it.user).ok());
         if !self
             .api
-            .record_download(&version.state, user.unwrap_or(caller.principal.clone()))
+            .record_download(
+                &caller.context,
+                &version.state,
+                user.unwrap_or(caller.principal.clone()),
+            )
             .await
         {
             return Err(Status::unavailable(

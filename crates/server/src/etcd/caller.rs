@@ -18,6 +18,7 @@ use super::token::Shown;
 use super::{Etcd, errors};
 use crate::admission::sharer;
 use crate::api::ApiState;
+use crate::context::CallContext;
 use crate::http::headers::{MIN_REVISION, OWNERLESS, TOKEN};
 
 /// How long a call waits for this server to have applied what its token needs.
@@ -99,18 +100,28 @@ pub(crate) struct Caller {
     /// Reads wait for this key-value revision.
     pub(crate) min_revision: u64,
     pub(crate) has_ownerless_leases: bool,
+    pub(crate) context: CallContext,
     credential: Credential,
 }
 
 impl Caller {
     /// The server itself, with the rights of root.
-    pub(crate) fn own() -> Self {
+    pub(crate) fn own(context: CallContext) -> Self {
         Self {
+            context,
             principal: crate::tls::anonymous(),
             user: Some(KvCaller::server()),
             min_revision: 0,
             has_ownerless_leases: false,
             credential: Credential::Own,
+        }
+    }
+
+    /// The same caller, for work outside its call.
+    pub(crate) fn with_context(&self, context: CallContext) -> Self {
+        Self {
+            context,
+            ..self.clone()
         }
     }
 
@@ -167,6 +178,7 @@ impl Etcd {
             principal,
             user: user.map_err(|error| errors::of_auth(&error))?,
             min_revision,
+            context: CallContext::of(request.extensions()).clone(),
             credential,
         })
     }

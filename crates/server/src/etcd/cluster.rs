@@ -109,7 +109,7 @@ impl Etcd {
             change: Box::new(change),
             dry_run,
         };
-        match self.api.calls.call(call).await {
+        match self.api.calls.ask(call).await {
             Answer::Members(configuration) => Ok(configuration),
             Answer::MembersRefused(refused) => Err(refused_of(refused)),
             Answer::Refused(_) => Err(Status::unavailable("etcdserver: no leader")),
@@ -238,9 +238,10 @@ impl Cluster for Etcd {
         &self,
         request: Request<pb::MemberListRequest>,
     ) -> Result<Response<pb::MemberListResponse>, Status> {
-        self.check_known(&self.caller(&request)?)?;
+        let caller = self.caller(&request)?;
+        self.check_known(&caller)?;
         if request.get_ref().linearizable {
-            let index = self.read_index().await?;
+            let index = self.read_index(&caller.context).await?;
             // Include changes that were committed before the call.
             drop(
                 self.api

@@ -13,6 +13,7 @@ use quorate_types::Time;
 use super::{Caller, Etcd};
 use crate::clock;
 use crate::config::AutoCompaction;
+use crate::context::CallContext;
 
 /// How often to compact by count.
 pub(crate) const COUNT_INTERVAL: Duration = Duration::from_secs(60);
@@ -90,7 +91,7 @@ impl Etcd {
     /// Compacts on the server's own behalf. If that fails, a later round tries again, on whichever
     /// server leads then.
     async fn compact_through(&self, through: u64) {
-        let own = Caller::own();
+        let own = Caller::own(CallContext::NONE);
         let command = Command::CompactKv {
             caller: own.user.clone(),
             revision: super::convert::signed(through),

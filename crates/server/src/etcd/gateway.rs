@@ -36,6 +36,7 @@ use super::answers::Large;
 use super::watch::Mailbox;
 use crate::admission::Admission;
 use crate::admission::blocking::run_admitted;
+use crate::context::CallContext;
 use crate::http::meter::Meter;
 use crate::http::pacer::{Lane, Paced};
 use crate::http::refusal::{http_status, json_error, with_json};
@@ -109,6 +110,7 @@ async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response
     let wrap = Wrap {
         metadata: metadata(&parts.headers),
         policy: method.policy,
+        context: CallContext::of(&parts.extensions).clone(),
         principal: parts.extensions.remove(),
         meter: parts.extensions.remove(),
     };
@@ -127,6 +129,7 @@ async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response
 struct Wrap {
     metadata: MetadataMap,
     policy: &'static Policy,
+    context: CallContext,
     principal: Option<Principal>,
     meter: Option<Arc<Meter>>,
 }
@@ -136,6 +139,7 @@ impl Wrap {
         let mut request = tonic::Request::new(message);
         *request.metadata_mut() = self.metadata;
         request.extensions_mut().insert(self.policy);
+        request.extensions_mut().insert(self.context);
         if let Some(principal) = self.principal {
             request.extensions_mut().insert(principal);
         }
@@ -217,7 +221,7 @@ async fn exchange(
     let gone = CancellationToken::new();
     let feeding = {
         let (method, gone) = (Arc::clone(method), gone.clone());
-        tokio::spawn(crate::admission::footprint::inherit(async move {
+        tokio::spawn(wrap.context.charge(async move {
             // Until an HTTP/1 body is complete, only its reader learns that the caller has left.
             let is_gone = match feed(&method, &mut values, sender).await {
                 Ok(()) => false,
@@ -262,7 +266,7 @@ fn encode(method: &Method, json: &serde_json::Value) -> Result<Bytes, Trouble> {
     Ok(message.encode_to_vec().into())
 }
 
-/// A large read keeps its seat until this is done.
+/// A large read keeps its permit until this is done.
 async fn transcode(
     message: Bytes,
     method: &Arc<Method>,

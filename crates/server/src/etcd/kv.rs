@@ -14,10 +14,9 @@ use tonic::{Request, Response, Status};
 use super::answers::LARGE_BYTES;
 use super::reservation::{key_list_bytes, reserve_txn};
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert, errors};
+use crate::admission::Counted;
 use crate::admission::read_ahead::ReadAhead;
 use crate::admission::turn::Pace;
-use crate::admission::{Counted, answer_copies};
-use crate::http::meter::Meter;
 use crate::publish::Version;
 
 /// Answers with this many keys are converted on a blocking thread.
@@ -27,6 +26,8 @@ pub(super) const MANY_KEYS: usize = 500;
 const FEW_KEYS: usize = 16;
 /// A read of less effort may run on the network thread. That fits any flat transaction of short keys.
 pub(super) const SMALL_EFFORT: usize = 1_000;
+/// The memory of a transaction's comparison or operation, which grows a hundredfold in decoding.
+const ENTRY_BYTES: usize = 600;
 /// Bytes of keys and values in one part of a stream.
 const PART_BYTES: usize = 64 * 1024;
 
@@ -50,17 +51,18 @@ impl Etcd {
     /// Converts an operation's reply, on a blocking thread if it is long.
     async fn answer<T: Send + 'static>(
         &self,
+        caller: &Caller,
         reply: KvOpReply,
         reserved: Option<Counted>,
         convert: impl FnOnce(&KvOpReply) -> T + Send + 'static,
     ) -> Result<Response<T>, Status> {
-        let more = self.reserve_growth(&reply, reserved.as_ref())?;
+        let more = self.reserve_growth(caller, &reply, reserved.as_ref())?;
         let (keys, bytes) = convert::weight(&reply);
         if keys < MANY_KEYS && bytes < LARGE_BYTES {
             return Ok(Response::new(convert(&reply)));
         }
         let mut response = self
-            .build_aside(None, move || Ok((convert(&reply), bytes)))
+            .build_aside(caller, None, move || Ok((convert(&reply), bytes)))
             .await?;
         if let Some(large) = response.extensions_mut().get_mut::<super::answers::Large>() {
             large.reserved = Some(reserved.into_iter().chain(more).collect());
@@ -113,7 +115,10 @@ impl Kv for Etcd {
                 return Ok(Response::new(convert::range_response(&reply, header)));
             }
         }
-        let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
+        let (admission, copies) = (
+            Arc::clone(&self.api.calls.admission),
+            caller.context.answer_copies(),
+        );
         drop(version);
         self.read_aside(
             &caller,
@@ -147,8 +152,16 @@ impl Kv for Etcd {
         let (version, range) = self.readable(&caller, request.get_ref()).await?;
         drop(version);
         let admission = Arc::clone(&self.api.calls.admission);
-        let key_lists = ReadAhead::new(&admission, Budget::KeyLists);
-        let pace = Pace::new(Arc::clone(&admission), caller.sharer());
+        let key_lists = ReadAhead::new(
+            &admission,
+            caller.context.footprint.as_deref(),
+            Budget::KeyLists,
+        );
+        let pace = Pace::new(
+            Arc::clone(&admission),
+            caller.context.origin,
+            caller.sharer(),
+        );
         let read = self.read_aside(
             &caller,
             KvOp::Range(range.clone()),
@@ -195,7 +208,7 @@ impl Kv for Etcd {
             return Err(errors::unexpected(&reply));
         }
         let header = self.header(revision);
-        self.answer(reply, reserved, move |reply| match reply {
+        self.answer(&caller, reply, reserved, move |reply| match reply {
             KvOpReply::Put { prev_kv } => convert::put_response(prev_kv.as_ref(), header),
             _ => unreachable!("just looked at"),
         })
@@ -217,7 +230,7 @@ impl Kv for Etcd {
             return Err(errors::unexpected(&reply));
         }
         let header = self.header(revision);
-        self.answer(reply, reserved, move |reply| match reply {
+        self.answer(&caller, reply, reserved, move |reply| match reply {
             KvOpReply::DeleteRange { deleted, prev_kvs } => {
                 convert::delete_response(*deleted, prev_kvs, header)
             }
@@ -232,7 +245,7 @@ impl Kv for Etcd {
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let caller = self.caller(&request)?;
         let request = request.into_inner();
-        Meter::count_entries(entries(&request))?;
+        caller.context.grow_to(entries(&request) * ENTRY_BYTES)?;
         check_counts(&request, TXN_OPS_MAX)?;
         let op = KvOp::Txn(convert::txn(&request)?);
         super::reservation::check_pairs(&op)?;
@@ -252,7 +265,7 @@ impl Kv for Etcd {
             return Err(errors::unexpected(&reply));
         }
         let header = self.header(revision);
-        self.answer(reply, reserved, move |reply| match reply {
+        self.answer(&caller, reply, reserved, move |reply| match reply {
             KvOpReply::Txn(reply) => convert::txn_response(reply, header),
             _ => unreachable!("just looked at"),
         })
@@ -421,7 +434,7 @@ impl Etcd {
     pub(super) fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
         let (version, user) = (self.api.publisher.version(), caller.sharer());
         let admission = &self.api.calls.admission;
-        Ok(admission.check_rate(&version.state, user.as_str())?)
+        Ok(admission.check_rate(&caller.context.origin, &version.state, user.as_str())?)
     }
 
     /// Answers a transaction that only reads, without the log.
@@ -443,7 +456,10 @@ impl Etcd {
             let reply = version.state.kv().read_txn(&txn);
             reply.map_err(|e| errors::of_kv(&e))
         };
-        let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
+        let (admission, copies) = (
+            Arc::clone(&self.api.calls.admission),
+            caller.context.answer_copies(),
+        );
         if is_small {
             let reply = read(&version)?;
             admission.check(Use::Answer(convert::txn_weight(&reply).1))?;

@@ -19,8 +19,8 @@ use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Caller, Etcd, convert, errors};
-use crate::admission::answer_copies;
 use crate::contact::Contact;
+use crate::context::CallContext;
 use crate::http::Connection;
 use crate::publish::Version;
 
@@ -81,15 +81,15 @@ impl Etcd {
         if let Some(found) = renewable(&self.api.publisher.version().state, caller, id)? {
             return Ok(Some(found));
         }
-        renewable(&self.newest_unless_lagging().await?.state, caller, id)
+        renewable(&self.newest_unless_lagging(caller).await?.state, caller, id)
     }
 
     /// A version with everything that was committed when the call arrived. A server that lags sends
     /// the client to another one instead, since the lease could expire meanwhile.
-    async fn newest_unless_lagging(&self) -> Result<Arc<Version>, Status> {
+    async fn newest_unless_lagging(&self, caller: &Caller) -> Result<Arc<Version>, Status> {
         let newest = async {
             // At a follower, even the index is answered only once it is applied.
-            let index = self.read_index().await?;
+            let index = self.read_index(&caller.context).await?;
             Ok(self.api.publisher.reached(index, Revision::ZERO).await)
         };
         let newest = (self.api.contact).unless(Contact::is_unfit_for_leases, newest);
@@ -106,7 +106,7 @@ impl Etcd {
             let limit = Duration::from_millis(ttl_ms / 6).max(contact.lease_patience());
             contact.check(limit).is_err()
         };
-        let call = self.api.calls.call(Call::KeepAlive { session, seq: 0 });
+        let call = self.api.calls.ask(Call::KeepAlive { session, seq: 0 });
         match self.api.contact.unless(is_cut_off, call).await {
             // Not "no leader", on which the Go client may give its leases up. A follower also says
             // that when its leader answers late.
@@ -130,13 +130,13 @@ impl Etcd {
                 let (api, user) = (self.api.clone(), caller.sharer());
                 let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
                 // The keep-alive does not wait for the log. If this fails, the next one tries again.
-                tokio::spawn(async move { api.propose_as(user, adopt).await });
+                tokio::spawn(async move { api.propose_as(&CallContext::NONE, user, adopt).await });
             }
             match self.renew(session).await {
                 Answer::KeptAlive { ttl_ms, .. } => return Ok(seconds(ttl_ms)),
                 // This server may lag, and show a lease that ended and whose id was granted again.
                 Answer::SessionGone { .. } => {
-                    let now = self.newest_unless_lagging().await?;
+                    let now = self.newest_unless_lagging(caller).await?;
                     let found = now.state.session(session.id);
                     if found.is_none_or(|found| found.key == session) {
                         return Ok(0);
@@ -153,7 +153,7 @@ impl Etcd {
 
     /// Milliseconds until a session expires, from the leader's memory.
     async fn remaining_ms(&self, session: SessionKey) -> Result<Option<u64>, Status> {
-        match self.api.calls.call(Call::SessionAge { session }).await {
+        match self.api.calls.ask(Call::SessionAge { session }).await {
             Answer::SessionAge { remaining_ms, .. } => Ok(remaining_ms),
             Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
             Answer::Unknown => Err(errors::timed_out()),
@@ -285,7 +285,10 @@ impl Lease for Etcd {
         }
         drop(version);
         let publisher = Arc::clone(&self.api.publisher);
-        let (admission, copies) = (Arc::clone(&self.api.calls.admission), answer_copies());
+        let (admission, copies) = (
+            Arc::clone(&self.api.calls.admission),
+            caller.context.answer_copies(),
+        );
         self.aside(&caller.clone(), move || {
             let version = publisher.version();
             let keys = || version.state.kv().lease_keys(lease);

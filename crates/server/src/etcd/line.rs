@@ -24,8 +24,8 @@ use quorate_types::{SessionId, SessionKey};
 use tonic::{Code, Status};
 
 use super::{Caller, Etcd, TXN_OPS_MAX, checked, convert, errors};
-use crate::admission::ORIGIN;
 use crate::api::ApiState;
+use crate::context::CallContext;
 use crate::publish::Version;
 
 /// A waiting call fails after this time without a leader: another server may know one.
@@ -212,7 +212,7 @@ impl Etcd {
     ) -> Result<(Place, u64), Status> {
         let mut withdraw = Withdraw {
             etcd: self.clone(),
-            caller: caller.clone(),
+            caller: caller.with_context(CallContext::detached(caller.context.origin)),
             place: None,
             own_lease: None,
         };
@@ -229,8 +229,7 @@ impl Etcd {
         checked(quorate_coord::kv::check(&op, TXN_OPS_MAX)).map_err(without_code)?;
         // Runs to its end even if the caller disconnects; the key is then deleted by dropping the
         // result.
-        let origin = ORIGIN.try_get().unwrap_or_default();
-        let entering = tokio::spawn(ORIGIN.scope(origin, withdraw.enter(place, op)));
+        let entering = tokio::spawn(withdraw.enter(place, op));
         let Ok((withdraw, entered)) = entering.await else {
             return Err(Status::unavailable("etcdserver: server stopped"));
         };
@@ -396,7 +395,7 @@ impl Etcd {
     async fn keep_own_alive(&self, session: SessionKey) {
         for seq in 1.. {
             tokio::time::sleep(KEEP_ALIVE_INTERVAL).await;
-            let answered = self.api.calls.call(Call::KeepAlive { session, seq }).await;
+            let answered = self.api.calls.ask(Call::KeepAlive { session, seq }).await;
             if !matches!(answered, Answer::KeptAlive { .. }) {
                 tracing::debug!(
                     ?session,
@@ -509,7 +508,11 @@ impl Withdraw {
 
 impl Drop for Withdraw {
     fn drop(&mut self) {
-        let (etcd, caller) = (self.etcd.clone(), self.caller.clone());
+        // No rate limit may keep the key in the line.
+        let (etcd, caller) = (
+            self.etcd.clone(),
+            self.caller.with_context(CallContext::NONE),
+        );
         let deletion = self.place.take().map(|place| {
             let entered = CompareTarget::Mod(convert::signed(place.entered));
             withdrawal(&place.key, entered)
@@ -530,7 +533,7 @@ impl Drop for Withdraw {
             if !etcd.insist(&caller, command).await
                 && let Some(op) = deletion
             {
-                let own = Caller::own();
+                let own = Caller::own(CallContext::NONE);
                 let caller = own.user.clone();
                 etcd.insist(&own, Command::Kv { caller, op }).await;
             }

@@ -250,11 +250,13 @@ impl Maintenance for Etcd {
         if self.api.role.borrow().role != Role::Leader {
             return Err(Status::failed_precondition("etcdserver: not leader"));
         }
-        self.api.record_transfer(caller.sharer(), Some(to)).await;
+        self.api
+            .record_transfer(&caller.context, caller.sharer(), Some(to))
+            .await;
         match self
             .api
             .calls
-            .call(Call::TransferLeader { to: Some(to) })
+            .ask(Call::TransferLeader { to: Some(to) })
             .await
         {
             Answer::Transferring => {}

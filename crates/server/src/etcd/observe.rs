@@ -129,7 +129,7 @@ impl Observer {
                 .map_err(|error| errors::of_kv(&error))
         };
         let admission = Arc::clone(&api.calls.admission);
-        let updated = read_aside(admission, self.user.clone(), Origin::default(), update).await;
+        let updated = read_aside(admission, self.user.clone(), Origin::SERVER, update).await;
         match updated {
             Ok(leaders) => self.leaders = leaders?,
             // Like a watch, an observer lines up again.

@@ -13,7 +13,7 @@ use quorate_coord::kv::Secret;
 use quorate_types::Principal;
 use tonic::Status;
 
-use crate::admission::Admission;
+use crate::admission::{Admission, Origin};
 
 /// bcrypt ignores the rest of a longer password.
 const PASSWORD_BYTES_MAX: usize = 72;
@@ -54,9 +54,14 @@ impl Passwords {
     ///
     /// # Errors
     /// The hash is not bcrypt's, or its cost is too high. Without one, as [`hash`](Self::hash).
-    pub(super) async fn choose(&self, password: String, hashed: &str) -> Result<Secret, Status> {
+    pub(super) async fn choose(
+        &self,
+        origin: &Origin,
+        password: String,
+        hashed: &str,
+    ) -> Result<Secret, Status> {
         if hashed.is_empty() {
-            return self.hash(password).await;
+            return self.hash(origin, password).await;
         }
         let decoded = BASE64_STANDARD.decode(hashed).unwrap_or_default();
         let cost_max = HASHED_COST_MAX.max(self.cost);
@@ -78,19 +83,21 @@ impl Passwords {
     ///
     /// # Errors
     /// The password is too long, or too many requests wait.
-    async fn hash(&self, password: String) -> Result<Secret, Status> {
+    async fn hash(&self, origin: &Origin, password: String) -> Result<Secret, Status> {
         if password.len() > PASSWORD_BYTES_MAX {
             return Err(Status::invalid_argument(format!(
                 "bcrypt: password length exceeds {PASSWORD_BYTES_MAX} bytes"
             )));
         }
         let cost = self.cost;
-        self.aside(None, move || hash(&password, cost)).await
+        self.aside(origin, None, move || hash(&password, cost))
+            .await
     }
 
     /// Whether the password has the stored hash; false for `None`.
     pub(super) async fn matches(
         &self,
+        origin: &Origin,
         user: &str,
         password: String,
         stored: Option<Secret>,
@@ -98,28 +105,31 @@ impl Passwords {
         let Some(stored) = stored else {
             let (cost, nobody) = (self.cost, Arc::clone(&self.nobody));
             let compare = move || verify(&password, nobody.get_or_init(|| hash("", cost)));
-            return self.aside(None, compare).await.map(|_| false);
+            return self.aside(origin, None, compare).await.map(|_| false);
         };
         if self.verified.may_skip_queue(&password, &stored) {
             return Ok(true);
         }
         let verified = Arc::clone(&self.verified);
-        self.aside(Some(user), move || verified.verify(&password, &stored))
-            .await
+        self.aside(origin, Some(user), move || {
+            verified.verify(&password, &stored)
+        })
+        .await
     }
 
     /// All work for no existing user has one share, or each new name would get its own.
     async fn aside<T: Send + 'static>(
         &self,
+        origin: &Origin,
         user: Option<&str>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Status> {
         let user = user
             .and_then(|it| Principal::new(it).ok())
             .unwrap_or_else(crate::tls::anonymous);
-        let seat = self.admission.admit_login(&user).await?;
+        let permit = self.admission.admit_login(origin, &user).await?;
         let done = tokio::task::spawn_blocking(move || {
-            let _seat = seat;
+            let _permit = permit;
             work()
         });
         done.await
@@ -206,8 +216,11 @@ mod tests {
     #[tokio::test]
     async fn a_login_passes_a_flood_under_many_names() {
         let passwords = start();
-        let login =
-            async |user: String, stored| passwords.matches(&user, String::new(), stored).await;
+        let login = async |user: String, stored| {
+            passwords
+                .matches(&Origin::SERVER, &user, String::new(), stored)
+                .await
+        };
         let flood =
             futures_util::future::join_all((0..1_000).map(|n| login(format!("u{n}"), None)));
         let mut flood = std::pin::pin!(tokio::task::unconstrained(flood));
@@ -223,8 +236,16 @@ mod tests {
     async fn a_password_of_which_only_a_part_would_count_is_refused() {
         let passwords = start();
         let longest = "x".repeat(PASSWORD_BYTES_MAX);
-        assert!(passwords.hash(longest.clone()).await.is_ok());
-        let refused = passwords.hash(longest + "y").await.unwrap_err();
+        assert!(
+            passwords
+                .hash(&Origin::SERVER, longest.clone())
+                .await
+                .is_ok()
+        );
+        let refused = passwords
+            .hash(&Origin::SERVER, longest + "y")
+            .await
+            .unwrap_err();
         assert_eq!(refused.code(), tonic::Code::InvalidArgument);
     }
 
@@ -233,7 +254,9 @@ mod tests {
         let passwords = start();
         let choose = async |text: &[u8]| {
             let hashed = BASE64_STANDARD.encode(text);
-            passwords.choose(String::new(), &hashed).await
+            passwords
+                .choose(&Origin::SERVER, String::new(), &hashed)
+                .await
         };
         let theirs = hash("secret", 4);
         assert_eq!(choose(theirs.as_bytes()).await.unwrap(), theirs);
@@ -244,10 +267,13 @@ mod tests {
     #[tokio::test]
     async fn a_password_matches_its_own_hash_only() {
         let passwords = start();
-        let hash = passwords.hash("secret".to_owned()).await.unwrap();
+        let hash = passwords
+            .hash(&Origin::SERVER, "secret".to_owned())
+            .await
+            .unwrap();
         let matches = async |password: &str, stored: Option<&Secret>| {
             passwords
-                .matches("u", password.to_owned(), stored.cloned())
+                .matches(&Origin::SERVER, "u", password.to_owned(), stored.cloned())
                 .await
                 .unwrap()
         };

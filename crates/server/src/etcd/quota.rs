@@ -60,13 +60,13 @@ impl Etcd {
             None => self.check_known(caller)?,
         }
         // Boxed, or the future of every write would be larger.
-        let raising = Box::pin(self.raise_no_space(found));
+        let raising = Box::pin(self.raise_no_space(caller, found));
         // The call is refused even if raising the alarm takes too long.
         let _ = tokio::time::timeout(REACH_TIMEOUT, raising).await;
         Err(errors::of_kv(&KvError::NoSpace { found }))
     }
 
-    async fn raise_no_space(&self, found: u64) {
+    async fn raise_no_space(&self, caller: &Caller, found: u64) {
         let _turn = self.quota.raising.lock().await;
         let version = self.api.publisher.version();
         if version.state.is_alarmed(AlarmKind::NoSpace) {
@@ -78,7 +78,7 @@ impl Etcd {
             member: self.api.own,
             kind: AlarmKind::NoSpace,
         };
-        if !self.api.propose_own(command).await {
+        if !self.api.propose_own(&caller.context, command).await {
             tracing::warn!("could not raise the alarm NOSPACE; the next refused write tries again");
         }
     }

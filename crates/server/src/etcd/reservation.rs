@@ -7,7 +7,7 @@ use tonic::Status;
 
 use super::kv::{MANY_KEYS, SMALL_EFFORT, check_rights};
 use super::{Caller, Etcd, errors};
-use crate::admission::{Admission, Counted, answer_copies};
+use crate::admission::{Admission, Counted};
 
 /// Each range may visit each put, at the port and again on every server.
 const PAIRS_MAX: usize = 10_000_000;
@@ -81,7 +81,7 @@ pub(super) fn reserve_txn(
 ) -> Result<Option<Counted>, Status> {
     store
         .check_effort(op)
-        .map_err(|it| errors::of_rejection(&it))?;
+        .map_err(|rejection| errors::of_rejection(&rejection))?;
     let room = admission.memory.ledger().room(Work::Read);
     let bytes = copies * (store.memory_for(op, usize::MAX, room)).expect("it may visit all keys");
     check_room(bytes, room)?;
@@ -124,7 +124,12 @@ impl Etcd {
                 measured.await?.into_inner()
             }
         };
-        let bytes = bytes * if only_deletes(op) { 1 } else { answer_copies() };
+        let bytes = bytes
+            * if only_deletes(op) {
+                1
+            } else {
+                caller.context.answer_copies()
+            };
         // Each server may admit such a write at once, and all build each answer.
         let bytes = match only_deletes(op) || bytes <= BULK_ANSWER_BYTES {
             true => bytes,
@@ -142,10 +147,11 @@ impl Etcd {
     /// while it waited. Until it is encoded, the answer shares them with the key space.
     pub(super) fn reserve_growth(
         &self,
+        caller: &Caller,
         reply: &KvOpReply,
         reserved: Option<&Counted>,
     ) -> Result<Option<Counted>, Status> {
-        let needed = reply.memory_bytes() * answer_copies();
+        let needed = reply.memory_bytes() * caller.context.answer_copies();
         let rest = needed.saturating_sub(reserved.map_or(0, Counted::bytes));
         // Any other code would tell the client that nothing was applied.
         (self.api.calls.admission.reserve(Use::Reservation(rest))).map_err(|_| {

@@ -25,6 +25,7 @@ use crate::http::meter::Meter;
 use crate::publish::kv_hub::KvStream;
 use crate::publish::kv_hub::reader::KvReader;
 
+use crate::context::CallContext;
 use answer::Answer;
 pub(super) use service::{Mailbox, WatchService};
 
@@ -34,19 +35,19 @@ impl Etcd {
     fn watch(&self, request: Request<Streaming<pb::WatchRequest>>) -> Answers {
         let (metadata, mut extensions, requests) = request.into_parts();
         let meter = extensions.remove::<Arc<Meter>>();
-        let context = Request::from_parts(metadata, extensions, ());
+        let context = CallContext::of(&extensions).clone();
+        let head = Request::from_parts(metadata, extensions, ());
         // A bad token is refused with the first watch.
-        let user =
-            (self.caller(&context)).map_or_else(|_| crate::tls::anonymous(), |it| it.sharer());
-        let (stream, reader) = self.api.kv_hub.open(user);
+        let user = (self.caller(&head)).map_or_else(|_| crate::tls::anonymous(), |it| it.sharer());
+        let (stream, reader) = self.api.kv_hub.open(&context, user);
         let etcd = self.clone();
         let hearing = async move {
             tokio::select! {
-                status = etcd.hear(&context, &stream, requests) => status,
+                status = etcd.hear(&head, &stream, requests) => status,
                 never = etcd.tick_watches(&stream) => never,
             }
         };
-        let hearing = crate::admission::footprint::inherit(hearing);
+        let hearing = context.charge(hearing);
         let hearing = match meter {
             Some(meter) => tokio::spawn(meter.pace(hearing)),
             None => tokio::spawn(hearing),
@@ -114,7 +115,7 @@ impl Etcd {
     /// just stops asking, its watches go on.
     async fn hear(
         &self,
-        context: &Request<()>,
+        head: &Request<()>,
         stream: &KvStream,
         mut requests: Streaming<pb::WatchRequest>,
     ) -> Status {
@@ -130,7 +131,7 @@ impl Etcd {
                         return errors::of_refused_stream(refusal);
                     }
                     let spec = spec(&create);
-                    match self.may_watch(context, &spec.range) {
+                    match self.may_watch(head, &spec.range) {
                         // No revision is negative; etcd answers this without checking the caller's
                         // right.
                         _ if spec.start_revision < 0 => {
@@ -151,8 +152,8 @@ impl Etcd {
         std::future::pending().await
     }
 
-    fn may_watch(&self, context: &Request<()>, range: &KeyRange) -> Result<(), Status> {
-        let caller = self.caller(context)?;
+    fn may_watch(&self, head: &Request<()>, range: &KeyRange) -> Result<(), Status> {
+        let caller = self.caller(head)?;
         let version = self.api.publisher.version();
         let checked = caller.check(version.state.auth(), |auth, user| {
             auth.check_range(user, range)

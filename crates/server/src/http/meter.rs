@@ -17,18 +17,16 @@ use quorate_replica::admission::{Budget, COUNTED_BYTES, Use};
 
 use super::pacer::{Lane, Paced, Pacers, Running};
 use super::refusal;
-pub(crate) use super::upload::SharedIntake;
 use super::upload::{CALL_BYTES, Upload};
 use crate::access;
-use crate::admission::backlog::{BACKLOG, Backlog, Queued};
+use crate::admission::backlog::Queued;
 use crate::admission::footprint::Footprint;
-use crate::admission::{Admission, Counted, Intake, Overloaded};
+use crate::admission::{Admission, Counted, Intake, Overloaded, SharedIntake};
+use crate::context::CallContext;
 use crate::policy::{Kind, Policy, Tag};
 
 /// What an open stream of keep-alives takes.
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
-/// What a transaction's comparison or operation takes until it is answered.
-const ENTRY_BYTES: usize = 600;
 
 pub(super) type Polled = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
 
@@ -40,7 +38,6 @@ pub(crate) struct Meter {
     background_lane: Arc<Lane>,
     /// Only for the beginning of vital calls. Long messages here would delay probes and renewals.
     vital_lane: Arc<Lane>,
-    backlog: Arc<Backlog>,
     footprint: Arc<Footprint>,
 }
 
@@ -55,7 +52,6 @@ impl Meter {
             lane: pacers.normal.lane(),
             background_lane: pacers.normal.lane(),
             vital_lane: pacers.vital.lane(),
-            backlog: Arc::default(),
             footprint,
         })
     }
@@ -64,6 +60,7 @@ impl Meter {
     pub(super) async fn serve<F: Future<Output = Response<Body>> + Send + 'static>(
         self: Arc<Self>,
         policy: &'static Policy,
+        mut context: CallContext,
         mut request: Request<Incoming>,
         handler: impl FnOnce(Request<Body>) -> F,
     ) -> Response<Body> {
@@ -75,6 +72,8 @@ impl Meter {
             Ok(intake) => SharedIntake::new(intake),
             Err(refusal) => return refuse(refusal),
         };
+        context.intake = (!kind.is_vital()).then(|| intake.downgrade());
+        request.extensions_mut().insert(context);
         // For a watch's requests and for WebSockets, which outlive this call.
         if matches!(kind, Kind::Stream | Kind::KeepAlive) {
             request.extensions_mut().insert(intake.clone());
@@ -120,10 +119,8 @@ impl Meter {
                 Err(refusal) => refuse(refusal),
             };
         }
-        let handled = INTAKE.scope(intake.clone(), handler(request));
-        let handled = BACKLOG.scope(Arc::clone(&self.backlog), handled);
-        let (mut head, body) = paced.run(handled).await.into_parts();
-        // They may hold a seat, which must not wait for the client.
+        let (mut head, body) = paced.run(handler(request)).await.into_parts();
+        // Extensions may hold a permit, which must not wait for the client.
         head.extensions.clear();
         let bytes = body.size_hint().lower() as usize;
         if let Err(refusal) = intake.check().and_then(|()| self.check_answer(kind, bytes)) {
@@ -185,7 +182,7 @@ impl Meter {
                 Use::StreamPiece { bytes, unsent }
             }
             Kind::Read => Use::Outgoing(bytes),
-            Kind::Scrape if !self.backlog.is_empty() => Use::Outgoing(bytes),
+            Kind::Scrape if !self.footprint.backlog.is_empty() => Use::Outgoing(bytes),
             Kind::Scrape
             | Kind::Vital
             | Kind::KeepAlive
@@ -193,12 +190,6 @@ impl Meter {
             | Kind::Release
             | Kind::Other => return Ok(()),
         })
-    }
-
-    /// Counts the entries of the current call's request, which grow a hundredfold in decoding.
-    pub(crate) fn count_entries(entries: usize) -> Result<(), Overloaded> {
-        let grow = |intake: &SharedIntake| intake.update(|it| it.grow_to(entries * ENTRY_BYTES));
-        INTAKE.try_with(grow).unwrap_or(Ok(()))
     }
 
     /// Paces a task that a call has spawned.
@@ -238,10 +229,6 @@ impl Meter {
         }
         Body::new(download)
     }
-}
-
-tokio::task_local! {
-    static INTAKE: SharedIntake;
 }
 
 /// Keeps a vital stream counted for as long as it answers.
@@ -343,7 +330,8 @@ impl HttpBody for Download {
                         this.meter.footprint.count_unsent(size),
                     ],
                     // A client may leave a stream unread for good.
-                    _queued: (this.kind != Kind::Stream).then(|| this.meter.backlog.add(size)),
+                    _queued: (this.kind != Kind::Stream)
+                        .then(|| this.meter.footprint.backlog.add(size)),
                 };
                 Ok(frame.map_data(|bytes| Bytes::from_owner(piece(bytes))))
             }

@@ -403,7 +403,7 @@ impl<F: Future + Send> Future for Running<F> {
         let Self { paced, work } = self.get_mut();
         let pending = work.as_mut().expect("a finished future is not polled");
         let polled = paced.poll_work(cx, |cx| pending.as_mut().poll(cx));
-        // It may hold a seat, which a flood of new calls must not keep taken.
+        // Resume this task before new calls: it may hold an admission permit.
         paced.is_urgent = true;
         let output = ready!(polled);
         *work = None;

@@ -13,6 +13,7 @@ use quorate_types::{Action, Principal};
 use quorate_wire::api::{ApiError, ApiErrorKind};
 
 use crate::api::ApiState;
+use crate::context::CallContext;
 use crate::{access, witness};
 
 /// How many hashes a full tile has.
@@ -86,13 +87,14 @@ fn parse(tile: &str) -> Option<(u32, u64, u64)> {
 async fn tile(
     State(api): State<Arc<ApiState>>,
     Extension(caller): Extension<Principal>,
+    Extension(context): Extension<CallContext>,
     Path(tile): Path<String>,
 ) -> Response {
     let Some((level, from, width)) = parse(&tile) else {
         let message = format!("`{tile}` is not the path of a tile, such as 0/x001/234.p/5\n");
         return (StatusCode::BAD_REQUEST, message).into_response();
     };
-    match api.hashes(&caller, level, from, width).await {
+    match api.hashes(&context, &caller, level, from, width).await {
         Err(error) => refused(&error),
         Ok(Some(hashes)) => {
             let kind = HeaderValue::from_static("application/octet-stream");

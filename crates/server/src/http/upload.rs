@@ -1,7 +1,6 @@
 //! Counts the memory of a request's body while it arrives.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use super::meter::Polled;
 use super::pacer::Paced;
 use super::refusal;
 use super::request_size::RequestSize;
-use crate::admission::{Intake, Overloaded};
+use crate::admission::{Overloaded, SharedIntake};
 
 /// What a call takes beside its request.
 pub(super) const CALL_BYTES: usize = 8 << 10;
@@ -24,38 +23,6 @@ const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// A vital message of this size is decoded in turns with other work, at about this speed.
 const PACED_BYTES: usize = 16 << 10;
 const DECODING_NS_PER_BYTE: u64 = 20;
-
-/// A request's memory, or why it was refused.
-#[derive(Clone)]
-pub(crate) struct SharedIntake(Arc<Mutex<Result<Intake, Overloaded>>>);
-
-impl SharedIntake {
-    pub(super) fn new(intake: Intake) -> Self {
-        Self(Arc::new(Mutex::new(Ok(intake))))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Result<Intake, Overloaded>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
-    /// A refusal frees all that it holds, and is final.
-    pub(super) fn update(
-        &self,
-        update: impl FnOnce(&mut Intake) -> Result<(), Overloaded>,
-    ) -> Result<(), Overloaded> {
-        let mut intake = self.lock();
-        let updated = update(intake.as_mut().map_err(|it| *it)?);
-        updated.inspect_err(|refusal| *intake = Err(*refusal))
-    }
-
-    fn clear(&self) {
-        self.lock().iter_mut().for_each(Intake::clear);
-    }
-
-    pub(super) fn check(&self) -> Result<(), Overloaded> {
-        self.lock().as_ref().map(drop).map_err(|it| *it)
-    }
-}
 
 /// A frame, and the size of the largest message that it completes.
 type Piece = (Frame<Bytes>, usize);
@@ -138,7 +105,7 @@ impl Upload {
             }
             // Capped, so that the handler refuses an oversized request and names the size limit.
             let bytes = CALL_BYTES + self.copies() * bytes.min(MESSAGE_BYTES_MAX);
-            self.intake.update(|it| it.grow_to(bytes))?;
+            self.intake.update(|intake| intake.grow_to(bytes))?;
         }
         Ok(completed.min(MESSAGE_BYTES_MAX))
     }
@@ -154,7 +121,7 @@ impl Upload {
         };
         Poll::Ready(frame.map(|frame| {
             let frame = frame.map_err(axum::Error::new)?;
-            match self.count(frame.data_ref().map_or(&[], |it| it)) {
+            match self.count(frame.data_ref().map_or(&[], |data| data)) {
                 Ok(completed) => Ok((frame, completed)),
                 // A stream's client gets this status. For other calls the meter answers.
                 Err(refused) => Err(axum::Error::new(refusal::of_stream(refused))),

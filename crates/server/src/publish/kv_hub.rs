@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 
 use self::reader::KvReader;
 use crate::admission::Admission;
+use crate::context::CallContext;
 use crate::http::pacer::yield_to_ready;
 use crate::metrics::Metrics;
 use crate::publish::{Publisher, Version};
@@ -190,7 +191,11 @@ impl KvHub {
     }
 
     /// Opens a stream of watches: one end for requests, one for events and answers.
-    pub(crate) fn open(self: &Arc<Self>, user: Principal) -> (Arc<KvStream>, KvReader) {
+    pub(crate) fn open(
+        self: &Arc<Self>,
+        context: &CallContext,
+        user: Principal,
+    ) -> (Arc<KvStream>, KvReader) {
         let wake = Arc::new(Notify::new());
         let id = self.lock().open(Arc::clone(&wake));
         let stream = Arc::new(KvStream {
@@ -199,7 +204,7 @@ impl KvHub {
             wake,
             room: Notify::new(),
         });
-        let reader = KvReader::new(Arc::clone(&stream), user);
+        let reader = KvReader::new(Arc::clone(&stream), context, user);
         (stream, reader)
     }
 }
@@ -322,10 +327,10 @@ mod tests {
         space.put("lock", "");
         hub.lock()
             .dispatch(hub.publisher.version().state.kv(), &mut Vec::new());
-        let hold = |bytes| ReadAhead::new(&hub.admission, Budget::LargeRevisions).hold(bytes);
+        let hold = |bytes| ReadAhead::new(&hub.admission, None, Budget::LargeRevisions).hold(bytes);
         let full = Vec::from_iter([1 << 20, 2 << 20].repeat(1_000).into_iter().flat_map(hold));
         let first_events = |range, start_revision| {
-            let (stream, mut reader) = hub.open(crate::tls::anonymous());
+            let (stream, mut reader) = hub.open(&CallContext::NONE, crate::tls::anonymous());
             stream.create(&KvWatchSpec {
                 range,
                 start_revision,
@@ -352,7 +357,7 @@ mod tests {
     #[tokio::test]
     async fn a_compaction_before_dispatch_has_woken_cancels_no_synced_watch() {
         let (mut space, hub) = start();
-        let (stream, mut reader) = hub.open(crate::tls::anonymous());
+        let (stream, mut reader) = hub.open(&CallContext::NONE, crate::tls::anonymous());
         stream.create(&KvWatchSpec {
             range: range("lock", ""),
             ..KvWatchSpec::default()
@@ -373,7 +378,7 @@ mod tests {
     #[tokio::test]
     async fn a_compaction_during_a_long_revision_cancels_no_synced_watch() {
         let (mut space, hub) = start();
-        let (stream, mut reader) = hub.open(crate::tls::anonymous());
+        let (stream, mut reader) = hub.open(&CallContext::NONE, crate::tls::anonymous());
         stream.create(&KvWatchSpec {
             range: range("lock", ""),
             ..KvWatchSpec::default()

@@ -10,6 +10,7 @@ use quorate_types::Principal;
 use tokio::time::{Instant, sleep};
 
 use crate::api::ApiState;
+use crate::context::CallContext;
 
 /// A server records this many different denials in each interval, and counts the others.
 const DENIALS_MAX: usize = 20;
@@ -80,7 +81,10 @@ impl ApiState {
                 call: call.clone(),
                 count,
             };
-            if !self.propose_own(Command::Audit(denied)).await {
+            if !self
+                .propose_own(&CallContext::NONE, Command::Audit(denied))
+                .await
+            {
                 self.denials.add(user, &call, count);
             }
         }
@@ -88,7 +92,7 @@ impl ApiState {
     }
 
     /// Signs the history of keys, if it has grown. False if that is still to be done.
-    pub(crate) async fn endorse_keys(&self) -> bool {
+    pub(crate) async fn endorse_keys(&self, context: &CallContext) -> bool {
         let Some(due) = self
             .publisher
             .version()
@@ -99,7 +103,7 @@ impl ApiState {
             return true;
         };
         let endorse = AuditCommand::Endorse(Box::new((self.key.public(), due)));
-        self.propose_own(Command::Audit(endorse)).await
+        self.propose_own(context, Command::Audit(endorse)).await
     }
 }
 
@@ -107,7 +111,7 @@ impl ApiState {
 pub(crate) async fn propose_forever(api: Arc<ApiState>) {
     let (mut readable, mut due) = (api.record.readable.clone(), Instant::now());
     while readable.wait_for(|items| *items > 0).await.is_ok() {
-        api.endorse_keys().await;
+        api.endorse_keys(&CallContext::NONE).await;
         if Instant::now() >= due && api.record_denials().await {
             due = Instant::now() + DENIALS_INTERVAL;
         }

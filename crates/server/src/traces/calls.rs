@@ -23,28 +23,32 @@ use crate::server::CALL_TIMEOUT;
 
 const STEPS_MAX: usize = 16_384;
 
-tokio::task_local! {
-    /// The span of the call that this task serves, and whether it is sampled.
-    static CURRENT: (Span, bool);
+/// The span of a client's call.
+#[derive(Clone, Copy)]
+pub(crate) struct CallSpan {
+    span: Span,
+    is_sampled: bool,
 }
 
-/// The trace id for a command's entry: its own, or that of the call that this task serves, or 0.
-/// A command that can begin a failover always gets one, so that the audit log names that trace.
-pub(crate) fn trace_of(command: &Command, own: TraceId) -> TraceId {
-    if own.0 > 0 {
-        return own;
+impl CallSpan {
+    pub(crate) fn trace(self) -> TraceId {
+        self.span.trace
     }
-    CURRENT
-        .try_with(|(span, _)| span.trace)
-        .unwrap_or_else(|_| match command {
-            Command::CloseSession { .. }
-            | Command::RevokeSession { .. }
-            | Command::Withdraw { .. }
-            | Command::Transfer { .. }
-            | Command::Report { .. }
-            | Command::ReportFaulty { .. } => TraceId(fastrand::u128(1..)),
-            _ => TraceId::default(),
-        })
+}
+
+/// The trace id for a command's entry: that of its call, or 0. A command that can begin a failover
+/// always gets one, so that the audit log names that trace.
+pub(crate) fn trace_of(command: &Command, of_call: TraceId) -> TraceId {
+    match command {
+        _ if of_call.0 > 0 => of_call,
+        Command::CloseSession { .. }
+        | Command::RevokeSession { .. }
+        | Command::Withdraw { .. }
+        | Command::Transfer { .. }
+        | Command::Report { .. }
+        | Command::ReportFaulty { .. } => TraceId(fastrand::u128(1..)),
+        _ => TraceId::default(),
+    }
 }
 
 /// Reads a W3C `traceparent`: `version-trace-parent-flags`.
@@ -127,10 +131,15 @@ pub(crate) struct TracedCall {
 }
 
 impl TracedCall {
+    pub(crate) fn span(&self) -> CallSpan {
+        CallSpan {
+            span: self.span,
+            is_sampled: self.sampled.is_some(),
+        }
+    }
+
     pub(crate) async fn run(mut self, serving: impl Future<Output = Response>) -> Response {
-        let response = CURRENT
-            .scope((self.span, self.sampled.is_some()), serving)
-            .await;
+        let response = serving.await;
         self.status = match tonic::Status::from_header_map(response.headers()).map(|it| it.code()) {
             Some(code) if code != tonic::Code::Ok => Status::error(format!("{code:?}")),
             _ if response.status().as_u16() >= 400 => Status::error(response.status().to_string()),
@@ -250,12 +259,9 @@ impl Traces {
         })
     }
 
-    /// `None` unless this task serves a sampled call.
-    pub(crate) fn of_request(self: &Arc<Self>) -> Option<TracedRequest> {
-        let (call, _) = CURRENT
-            .try_get()
-            .ok()
-            .filter(|(_, is_sampled)| *is_sampled)?;
+    /// `None` unless the request is for a sampled call.
+    pub(crate) fn of_request(self: &Arc<Self>, call: Option<CallSpan>) -> Option<TracedRequest> {
+        let call = call.filter(|call| call.is_sampled)?.span;
         self.progress.commands.fetch_add(1, Ordering::Relaxed);
         let now = SystemTime::now();
         Some(TracedRequest {

@@ -1,3 +1,5 @@
+//! The expected decisions of the ledger.
+
 use super::*;
 use crate::admission::Cost;
 

@@ -28,7 +28,7 @@ impl Ask {
 
     pub(super) fn sets(&self) -> Answer {
         let state = &self.version.state;
-        self.api.check_overview(state)?;
+        self.api.check_overview(&self.caller, state)?;
         let health: BTreeMap<_, _> = state
             .shard_health(self.version.cluster_time_now())
             .collect();

@@ -126,7 +126,7 @@ fn gateway() -> Router {
         .into_axum_router();
     let memory = Arc::new(Memory::with_limit(None));
     let admission = Admission::new(Arc::new(Metrics::new("1")), memory);
-    routes(&grpc, &Arc::new(admission))
+    routes(&grpc, &Arc::new(admission)).layer(axum::Extension(CallContext::NONE))
 }
 
 async fn post(path: &str, body: impl Into<Body>, headers: &[(&str, &str)]) -> Response {

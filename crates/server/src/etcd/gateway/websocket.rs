@@ -18,9 +18,9 @@ use futures_util::{SinkExt, Stream, StreamExt};
 use tokio::sync::oneshot;
 
 use super::body::BYTES_MAX;
-use crate::admission::ORIGIN;
-use crate::admission::footprint::Footprint;
-use crate::http::meter::{Meter, SharedIntake};
+use crate::admission::SharedIntake;
+use crate::context::CallContext;
+use crate::http::meter::Meter;
 
 /// The subprotocol before the token, which is confirmed to the caller.
 const PROTOCOL: &str = "Bearer";
@@ -47,7 +47,7 @@ where
     let meter = parts.extensions.get::<Arc<Meter>>().cloned();
     let intake = parts.extensions.remove::<SharedIntake>();
     let extensions = parts.extensions;
-    let origin = ORIGIN.try_get().unwrap_or_default();
+    let footprint = CallContext::of(&extensions).footprint.clone();
     let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(BYTES_MAX);
     let upgrade = upgrade.read_buffer_size(READ_BYTES);
     let serve = async move |socket: WebSocket| {
@@ -58,7 +58,7 @@ where
         let token = token.map(|token| (header::AUTHORIZATION, token));
         request.headers_mut().extend(token);
         *request.extensions_mut() = extensions;
-        let mut lines = ORIGIN.scope(origin, answer(request)).await.into_body();
+        let mut lines = answer(request).await.into_body();
         if let Some(meter) = meter {
             lines = meter.stream(lines);
         }
@@ -71,7 +71,6 @@ where
         let _ = told.send_all(&mut std::pin::pin!(messages)).await;
         let _ = told.close().await;
     };
-    let footprint = Footprint::current();
     upgrade.on_upgrade(async move |socket| match footprint {
         Some(footprint) => {
             let evicted = footprint.evicted.clone();

@@ -24,7 +24,8 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Answers;
 use super::answer::{Answer, Pieces};
-use crate::admission::{Admission, Counted, Intake, answer_copies};
+use crate::admission::{Admission, Counted, Intake};
+use crate::context::CallContext;
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
 use crate::publish::kv_hub::reader::MEMORY_WAIT_MAX;
 
@@ -58,12 +59,13 @@ impl Service<http::Request<Body>> for WatchService {
                 Grpc::new(SmallBuffers::<pb::WatchResponse, pb::WatchRequest>::default())
                     .max_decoding_message_size(MESSAGE_BYTES_MAX)
                     .accept_compressed(CompressionEncoding::Gzip);
+            let is_json = CallContext::of(request.extensions()).origin.is_json;
             let mut answers = None;
             let mut response = grpc
                 .streaming(WatchMethod(&etcd, &mut answers), request)
                 .await;
             if let Some(answers) = answers {
-                let gateway = (answer_copies() > 1).then(Mailbox::default);
+                let gateway = is_json.then(Mailbox::default);
                 response.extensions_mut().insert(gateway.clone());
                 let admission = Arc::clone(&etcd.api.calls.admission);
                 *response.body_mut() =

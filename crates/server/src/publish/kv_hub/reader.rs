@@ -12,6 +12,7 @@ use super::{KvHub, KvStream};
 use crate::admission::Intake;
 use crate::admission::read_ahead::ReadAhead;
 use crate::admission::turn::Turn;
+use crate::context::CallContext;
 
 /// How long a watch waits for the memory that a large revision's events take. Then it ends.
 pub(crate) const MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -42,11 +43,20 @@ pub(crate) struct KvReader {
 }
 
 impl KvReader {
-    pub(super) fn new(stream: Arc<KvStream>, user: Principal) -> Self {
+    pub(super) fn new(stream: Arc<KvStream>, context: &CallContext, user: Principal) -> Self {
         let admission = &stream.hub.admission;
         Self {
-            turn: Turn::new(Arc::clone(admission), user, Arc::clone(&stream.wake)),
-            budget: ReadAhead::new(admission, Budget::LargeRevisions),
+            turn: Turn::new(
+                Arc::clone(admission),
+                context.origin,
+                user,
+                Arc::clone(&stream.wake),
+            ),
+            budget: ReadAhead::new(
+                admission,
+                context.footprint.as_deref(),
+                Budget::LargeRevisions,
+            ),
             stream,
             catch_up: None,
             piece_memory: None,
