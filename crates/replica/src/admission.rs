@@ -1,12 +1,15 @@
-//! The rules of admission: what a request costs, how long it may wait, and when waiting means
-//! overload (docs/guides/overload.md). The server does the waiting.
+//! The rules of admission: what a request costs, how long it may wait, when waiting means overload
+//! (docs/guides/overload.md), and what fits in memory. The server does the waiting and measuring.
 //!
 //! Each [`Class`] has a capacity of its own, and a fair queue in front of it. Every command of a
 //! client has a class. Keep-alives have none, and stay fast because little else is under way.
 
 mod growth;
+mod ledger;
+mod pressure;
 mod queue;
 mod turns;
+mod uses;
 
 use std::time::Duration;
 
@@ -14,7 +17,10 @@ use quorate_coord::{Command, NameCommand, OperationCommand, ShardCommand, State}
 use quorate_types::Time;
 
 pub use self::growth::Growth;
-pub use self::queue::{Cost, FairQueue, Flow, Ticket};
+pub use self::ledger::{ConnectionBudget, DECODED_COPIES, Held, Ledger, Work};
+pub use self::pressure::Pressure;
+pub use self::queue::{Cost, FairQueue, Flow, Source, Ticket};
+pub use self::uses::{BULK_ANSWER_BYTES, Budget, COUNTED_BYTES, SMALL_REQUEST_BYTES, Share, Use};
 
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// A wait of this length counts as overload, until none was as long for [`CALM_TIME`].
@@ -38,8 +44,8 @@ const BULK_TIME: Duration = Duration::from_millis(60);
 /// A small write costs as much as this many bytes.
 const WRITE_BYTES_MIN: u64 = 1 << 10;
 /// A write of this size is bulk.
-pub const BULK_BYTES: u64 = 16 << 10;
-/// So is one that visits this many keys or groups.
+const BULK_BYTES: u64 = 16 << 10;
+/// A write that visits this many keys or groups is bulk.
 const BULK_EFFORT: usize = 500;
 /// What each group or replica in a node's request costs, in the log and in memory.
 const ITEM_BYTES: u64 = 128;
@@ -223,7 +229,7 @@ fn is_vital(command: &Command) -> bool {
 /// How long a request may wait: at most half of its deadline, so that it can still finish.
 #[must_use]
 pub fn wait_limit(timeout: Option<Duration>) -> Duration {
-    timeout.map_or(WAIT_MAX, |it| WAIT_MAX.min(it / 2))
+    timeout.map_or(WAIT_MAX, |timeout| WAIT_MAX.min(timeout / 2))
 }
 
 /// The first and the last long wait of a class's latest overload.
@@ -233,7 +239,7 @@ pub struct Strain(Option<(Time, Time)>);
 impl Strain {
     /// A request was admitted after this long, or with `None` was refused.
     pub fn note(&mut self, now: Time, waited: Option<Duration>) {
-        if waited.is_none_or(|it| it >= WAIT_LONG) {
+        if waited.is_none_or(|waited| waited >= WAIT_LONG) {
             let began = self.spell(now).map_or(now, |(began, _)| began);
             self.0 = Some((began, now));
         }
@@ -286,7 +292,7 @@ mod tests {
             queue.push(
                 Flow {
                     user,
-                    address: None,
+                    source: Source::Server,
                 },
                 Cost::READ,
                 (),
@@ -320,7 +326,9 @@ mod tests {
     fn slow_writes_shrink_the_window_unless_distance_explains_them() {
         let settled = |window, times_ms: [u64; 2]| {
             let [time, round_trip] = times_ms.map(Duration::from_millis);
-            (0..100_000).fold(window, |it, _| next_write_window(it, time, round_trip))
+            (0..100_000).fold(window, |window, _| {
+                next_write_window(window, time, round_trip)
+            })
         };
         assert_eq!(settled(512 << 10, [100, 0]), 128 << 10);
         assert_eq!(settled(128 << 10, [10, 0]), 512 << 10);

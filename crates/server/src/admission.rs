@@ -1,7 +1,8 @@
 //! Lets requests wait for their turn, by the rules of [`quorate_replica::admission`].
 //!
 //! Requests wait instead of being refused at once, since a refused client sends again, which costs
-//! more than the wait.
+//! more than the wait. What does not fit in memory is refused at once, by [`Admission::check`]
+//! (docs/internals/admission.md).
 
 pub(crate) mod backlog;
 pub(crate) mod blocking;
@@ -13,7 +14,6 @@ mod heaviest;
 mod intake;
 mod lag;
 pub(crate) mod memory;
-mod pressure;
 pub(crate) mod read_ahead;
 mod registry;
 pub(crate) mod report;
@@ -34,97 +34,105 @@ use quorate_coord::State;
 use quorate_coord::kv::KvCaller;
 use quorate_replica::Refusal;
 use quorate_replica::admission::{
-    BULK_BYTES, Class, Cost, FairQueue, Flow, RateBucket, Strain, Ticket, WriteCost,
+    Class, Cost, FairQueue, Flow, RateBucket, Source, Strain, Ticket, Use, Work, WriteCost,
     next_bulk_window, next_write_window, wait_limit,
 };
 use quorate_types::Principal;
 use tokio::sync::oneshot;
 
-use self::backlog::BACKLOG;
+use self::backlog::Backlog;
 use self::footprint::Footprints;
 use self::heaviest::Heaviest;
-pub(crate) use self::intake::{Budget, DECODED_COPIES, Intake, SMALL_BYTES};
+pub(crate) use self::intake::{Intake, SharedIntake, WeakIntake};
 use self::memory::Memory;
-use self::pressure::Pressure;
 use self::slow_streams::SlowStreams;
 use self::witness_log::WitnessLog;
 use crate::clock;
 use crate::metrics::Metrics;
 use crate::throttle::Throttle;
 
-/// Memory for the waiting requests of one class.
-const WAITING_BYTES_MAX: u64 = 256 << 20;
 /// A server that stays behind must not stop bulk writes.
 const LAG_PAUSE_MAX: Duration = Duration::from_millis(250);
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 const CATCH_UP_PAUSE_MIN: Duration = Duration::from_millis(100);
 const CATCH_UP_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// An answer of this size is bulk. It stays in memory until its client has read it.
-pub(crate) const BULK_ANSWER_BYTES: usize = 1 << 20;
 /// An answer of this size waits for admission, and is encoded on another thread. For smaller ones
 /// the hand-over would take longer than the encoding.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
-/// A smaller answer takes less memory than its call. It is counted only on a stream, where many can
-/// pile up.
-pub(crate) const COUNTED_BYTES: usize = 4 << 10;
-/// While memory is short, counted answers are refused once clients have this much left to read.
-const UNSENT_BYTES_MAX: usize = 16 << 20;
 
 pub(crate) static PROCESSORS: LazyLock<usize> =
-    LazyLock::new(|| std::thread::available_parallelism().map_or(1, |it| it.get()));
+    LazyLock::new(|| std::thread::available_parallelism().map_or(1, |count| count.get()));
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no holder of this lock panics")
 }
 
+/// The refusal of a call for lack of capacity or memory. Nothing was applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Overloaded {
+    pub(crate) retry_after_ms: u64,
+}
+
+impl Overloaded {
+    /// Retries are spread out, so that callers who were refused together do not return together.
+    fn for_at_least(pause: Duration) -> Self {
+        let retry_after_ms = pause.as_millis() as u64 + clock::random_u64().unwrap_or(0) % 400;
+        Self { retry_after_ms }
+    }
+}
+
+impl From<Overloaded> for Refusal {
+    fn from(Overloaded { retry_after_ms }: Overloaded) -> Self {
+        Self::Overloaded { retry_after_ms }
+    }
+}
+
 /// What admission knows about a call beside its content.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
-    pub(crate) address: Option<SocketAddr>,
+    pub(crate) source: Source,
     pub(crate) timeout: Option<Duration>,
     pub(crate) is_json: bool,
     /// Set in a retry of a change that may have been applied.
     pub(crate) retry_age_ms: Option<u64>,
 }
 
-/// How many times the usual memory the current call's answer takes. The gateway decodes it again,
-/// and writes it as text.
-pub(crate) fn answer_copies() -> usize {
-    match ORIGIN.try_get().is_ok_and(|it| it.is_json) {
-        true => 5,
-        false => 1,
-    }
+impl Origin {
+    /// That of the server's own work.
+    pub(crate) const SERVER: Self = Self {
+        source: Source::Server,
+        timeout: None,
+        is_json: false,
+        retry_age_ms: None,
+    };
 }
 
-tokio::task_local! {
-    /// Set while a client's call is served. The API's released `Caller` cannot get more fields.
-    pub(crate) static ORIGIN: Origin;
-}
-
-/// Whose share a call uses. Without access control, only the key space knows users of passwords.
+/// The user whose share of the capacity a call uses. Without access control, only the key space
+/// knows users of passwords.
 pub(crate) fn sharer(user: Option<&KvCaller>, principal: &Principal) -> Principal {
-    let user = user.filter(|it| it.user != principal.as_str());
-    (user.and_then(|it| Principal::new(&it.user).ok())).unwrap_or_else(|| principal.clone())
+    let user = user.filter(|caller| caller.user != principal.as_str());
+    (user.and_then(|caller| Principal::new(&caller.user).ok())).unwrap_or_else(|| principal.clone())
 }
 
 /// One class's capacity and queue.
-struct Share {
+struct ClassQueue {
     class: Class,
     queue: Mutex<FairQueue<oneshot::Sender<()>>>,
-    /// That of the farthest peer.
+    /// The round trip to the farthest peer.
     round_trip_us: AtomicU64,
     strain: Mutex<Strain>,
     waiting: Gauge,
     waited: Histogram,
 }
 
-impl Share {
+impl ClassQueue {
     fn lock(&self) -> MutexGuard<'_, FairQueue<oneshot::Sender<()>>> {
         lock(&self.queue)
     }
 
-    /// The seat for capacity that the queue has granted.
-    fn seat(self: &Arc<Self>, cost: Cost) -> Seat {
-        Seat {
+    /// The permit for capacity that the queue has granted.
+    fn permit(self: &Arc<Self>, cost: Cost) -> Permit {
+        Permit {
             share: Arc::clone(self),
             cost,
             since: Instant::now(),
@@ -132,11 +140,11 @@ impl Share {
     }
 
     /// `None` if the request has to wait.
-    fn try_seat(self: &Arc<Self>, cost: Cost) -> Option<Seat> {
-        self.lock().try_take(cost).then(|| self.seat(cost))
+    fn try_permit(self: &Arc<Self>, cost: Cost) -> Option<Permit> {
+        self.lock().try_take(cost).then(|| self.permit(cost))
     }
 
-    /// Admits what fits.
+    /// Admits the waiters that fit.
     fn dispatch(&self, queue: &mut FairQueue<oneshot::Sender<()>>) {
         while let Some(waker) = queue.pop() {
             // A receiver lives until its waiter has left the queue.
@@ -147,19 +155,19 @@ impl Share {
 }
 
 /// Capacity that is given back when this is dropped.
-pub(crate) struct Seat {
-    share: Arc<Share>,
+pub(crate) struct Permit {
+    share: Arc<ClassQueue>,
     cost: Cost,
     since: Instant,
 }
 
-impl Seat {
+impl Permit {
     pub(crate) fn class(&self) -> Class {
         self.share.class
     }
 }
 
-impl Drop for Seat {
+impl Drop for Permit {
     fn drop(&mut self) {
         let mut queue = self.share.lock();
         queue.give_back(self.cost);
@@ -202,7 +210,7 @@ impl Drop for Counted {
 
 /// A place in a queue. A call that is cancelled leaves it, even if it was admitted meanwhile.
 struct Waiting<'a> {
-    share: &'a Share,
+    share: &'a ClassQueue,
     ticket: Ticket,
     cost: Cost,
     admitted: oneshot::Receiver<()>,
@@ -219,14 +227,10 @@ impl Drop for Waiting<'_> {
 }
 
 pub(crate) struct Admission {
-    shares: [Arc<Share>; Class::ALL.len()],
-    memory: Arc<Memory>,
+    classes: [Arc<ClassQueue>; Class::ALL.len()],
+    pub(crate) memory: Arc<Memory>,
     pub(crate) footprints: Arc<Footprints>,
     pub(crate) slow_streams: Arc<SlowStreams>,
-    reserved_bytes: Arc<AtomicUsize>,
-    /// All connections' bytes in each [`Budget`].
-    intake_bytes: [AtomicUsize; Budget::COUNT],
-    renewal_bytes: Arc<AtomicUsize>,
     stream_warnings: Throttle,
     /// Long waits for the client port's pacer, which come before a call has a class.
     port_strain: Mutex<Strain>,
@@ -238,9 +242,9 @@ pub(crate) struct Admission {
 
 impl Admission {
     pub(crate) fn new(metrics: Arc<Metrics>, memory: Arc<Memory>) -> Self {
-        let shares = Class::ALL.map(|class| {
+        let classes = Class::ALL.map(|class| {
             let (waiting, waited) = metrics.admission(class.name());
-            Arc::new(Share {
+            Arc::new(ClassQueue {
                 class,
                 queue: Mutex::new(FairQueue::new(class.capacity(*PROCESSORS, Duration::ZERO))),
                 round_trip_us: AtomicU64::new(0),
@@ -250,13 +254,10 @@ impl Admission {
             })
         });
         Self {
-            shares,
+            classes,
             footprints: Footprints::new(Arc::clone(&memory), Arc::clone(&metrics)),
             slow_streams: Arc::default(),
             memory,
-            reserved_bytes: Arc::default(),
-            intake_bytes: Default::default(),
-            renewal_bytes: Arc::default(),
             stream_warnings: Throttle::default(),
             port_strain: Mutex::default(),
             heaviest: Mutex::default(),
@@ -267,14 +268,14 @@ impl Admission {
     }
 
     /// Notes the distance between the servers, which bounds the windows of writes.
-    fn resize(&self, round_trip: Duration) {
-        for share in &self.shares {
+    fn note_round_trip(&self, round_trip: Duration) {
+        for share in &self.classes {
             (share.round_trip_us).store(round_trip.as_micros() as u64, Ordering::Relaxed);
         }
     }
 
     fn round_trip(&self) -> Duration {
-        Duration::from_micros(self.shares[0].round_trip_us.load(Ordering::Relaxed))
+        Duration::from_micros(self.classes[0].round_trip_us.load(Ordering::Relaxed))
     }
 
     /// A new call has waited this long for its turn at the client port.
@@ -283,9 +284,14 @@ impl Admission {
     }
 
     /// Counts a client's request against its user's rate limit. The server's own have none.
-    pub(crate) fn check_rate(&self, state: &State, user: &str) -> Result<(), Refusal> {
+    pub(crate) fn check_rate(
+        &self,
+        origin: &Origin,
+        state: &State,
+        user: &str,
+    ) -> Result<(), Overloaded> {
         let limits = &state.overload().rate_limits;
-        let Some(&per_second) = limits.get(user).filter(|_| ORIGIN.try_get().is_ok()) else {
+        let Some(&per_second) = limits.get(user).filter(|_| origin.source != Source::Server) else {
             return Ok(());
         };
         let mut buckets = lock(&self.buckets);
@@ -295,230 +301,162 @@ impl Admission {
         let bucket = buckets.entry(user.to_owned()).or_default();
         bucket.take(clock::now(), per_second).map_err(|wait| {
             self.metrics.refused_rate_limit.increment(1);
-            refusal(wait)
+            Overloaded::for_at_least(wait)
         })
     }
 
-    /// Waits until a command may go to the log. Keep the seat until it is applied.
+    /// Waits until a command may go to the log. Keep the permit until it is applied.
     pub(crate) async fn admit_write(
         &self,
+        origin: &Origin,
         user: &Principal,
-        WriteCost {
-            class,
-            cost,
-            growth,
-        }: WriteCost,
-    ) -> Result<Seat, Refusal> {
-        let is_large =
-            class == Class::BulkWrites || class == Class::VitalWrites && cost.units >= BULK_BYTES;
-        let check_room = || match self.memory.lacks_room(growth, is_large, cost.bytes) {
-            true => Err(self.refuse(class)),
-            false => Ok(()),
-        };
-        check_room()?;
-        let seat = match self.shares[class as usize].try_seat(cost) {
-            Some(seat) => seat,
+        write: WriteCost,
+    ) -> Result<Permit, Overloaded> {
+        let WriteCost { class, cost, .. } = write;
+        self.check(Use::Write(write))?;
+        let permit = match self.classes[class as usize].try_permit(cost) {
+            Some(permit) => permit,
             None => {
                 // Boxed, or the future of every write would be larger.
-                let seat = Box::pin(self.wait_for_seat(class, user, cost)).await?;
-                // Those ahead of it in the queue may have taken the room.
-                check_room().map(|()| seat)?
+                let permit = Box::pin(self.wait_for_permit(origin, class, user, cost)).await?;
+                // Those ahead of it in the queue may have taken the memory.
+                self.check(Use::Write(write)).map(|()| permit)?
             }
         };
-        let is_flood = || lock(&self.shares[class as usize].strain).is_overloaded(clock::now());
+        let is_flood = || lock(&self.classes[class as usize].strain).is_overloaded(clock::now());
         let is_paced = class == Class::BulkWrites && (cost.units > cost.bytes || is_flood());
         while is_paced
             && self.memory.lag.is_anywhere(Instant::now())
-            && seat.since.elapsed() < LAG_PAUSE_MAX
+            && permit.since.elapsed() < LAG_PAUSE_MAX
         {
             tokio::time::sleep(LAG_PAUSE_MAX / 50).await;
         }
-        Ok(seat)
+        Ok(permit)
     }
 
-    /// Admits a write that releases a lock. Behind its own connection's backlog it could be refused,
-    /// and clients do not retry it. So it then waits in a queue of its host, named by port 0.
+    /// Admits a write that releases a lock. Behind its own connection's requests it could be
+    /// refused, and clients do not retry it. So it then waits in a queue of its own.
     pub(crate) async fn admit_release(
         &self,
+        mut origin: Origin,
         user: &Principal,
         cost: WriteCost,
-    ) -> Result<Seat, Refusal> {
-        let mut origin = ORIGIN.try_get().unwrap_or_default();
-        if self.shares[cost.class as usize]
-            .lock()
-            .has_waiters(user, origin.address)
+    ) -> Result<Permit, Overloaded> {
+        if let Source::Connection(address) = origin.source
+            && (self.classes[cost.class as usize].lock()).has_waiters(user, origin.source)
         {
-            origin.address = origin.address.map(|it| SocketAddr::new(it.ip(), 0));
+            origin.source = Source::Releases(address.ip());
         }
-        ORIGIN.scope(origin, self.admit_write(user, cost)).await
+        self.admit_write(&origin, user, cost).await
     }
 
-    /// Waits until a range read or a list may run. Keep the seat until its answer is encoded.
+    /// Waits until a range read or a list may run. Keep the permit until its answer is encoded.
     /// A read with a deadline also waits for the earlier answers on its connection.
-    pub(crate) async fn admit_read(&self, class: Class, user: &Principal) -> Result<Seat, Refusal> {
-        let (origin, began) = (ORIGIN.try_get().unwrap_or_default(), Instant::now());
-        let admit = || self.admit(class, user, Cost::READ);
-        let Some((timeout, backlog)) = origin.timeout.zip(BACKLOG.try_get().ok()) else {
+    pub(crate) async fn admit_read(
+        &self,
+        origin: &Origin,
+        backlog: Option<&Backlog>,
+        class: Class,
+        user: &Principal,
+    ) -> Result<Permit, Overloaded> {
+        let began = Instant::now();
+        let admit = || self.admit(origin, class, user, Cost::READ);
+        let Some((timeout, backlog)) = origin.timeout.zip(backlog) else {
             return admit().await;
         };
-        let in_turn = async {
-            let mut seat = admit().await?;
+        let admitting = async {
+            let mut permit = admit().await?;
             while backlog.is_full() {
-                drop(seat);
+                drop(permit);
                 backlog.has_shrunk().await;
-                seat = admit().await?;
-                let strain = &self.shares[class as usize].strain;
+                permit = admit().await?;
+                let strain = &self.classes[class as usize].strain;
                 lock(strain).note(clock::now(), Some(began.elapsed()));
             }
-            Ok(seat)
+            Ok(permit)
         };
-        let admitted = tokio::time::timeout(timeout / 2, in_turn).await;
+        let admitted = tokio::time::timeout(timeout / 2, admitting).await;
         admitted.unwrap_or_else(|_| Err(self.refuse(class)))
     }
 
     /// Waits until a password may be hashed.
-    pub(crate) async fn admit_login(&self, user: &Principal) -> Result<Seat, Refusal> {
-        self.admit(Class::Logins, user, Cost::READ).await
+    pub(crate) async fn admit_login(
+        &self,
+        origin: &Origin,
+        user: &Principal,
+    ) -> Result<Permit, Overloaded> {
+        self.admit(origin, Class::Logins, user, Cost::READ).await
     }
 
-    /// Refuses a read's answer while memory is short, if it is bulk or others wait unread.
-    pub(crate) fn check_answer(&self, bytes: usize) -> Result<(), Refusal> {
-        let is_short = || self.memory.pressure() >= Pressure::Short || bytes > self.room();
-        match bytes >= COUNTED_BYTES
-            && is_short()
-            && (bytes >= BULK_ANSWER_BYTES || self.has_backlog())
-        {
-            true => Err(self.refuse(Class::RangeReads)),
-            false => Ok(()),
-        }
+    /// Refuses a call if a use does not fit in memory.
+    pub(crate) fn check(&self, wanted: Use) -> Result<(), Overloaded> {
+        debug_assert!(wanted.reserved_bytes().is_none(), "call `reserve`");
+        self.reserve(wanted).map(drop)
     }
 
-    /// Like [`check_answer`](Self::check_answer), but sets a bulk answer's memory aside while it is
-    /// built, since several reads run at once.
-    pub(crate) fn reserve_answer(&self, bytes: usize) -> Result<Option<Counted>, Refusal> {
-        self.check_answer(bytes)?;
-        match bytes >= BULK_ANSWER_BYTES {
-            true => self.reserve(bytes),
-            false => Ok(None),
-        }
-    }
-
-    pub(crate) fn lacks_memory(&self) -> bool {
-        self.memory.pressure() >= Pressure::Exhausted
-    }
-
-    pub(crate) fn lacks_memory_for_connections(&self) -> bool {
-        let reserved = self.footprints.reserved_bytes();
-        self.lacks_memory() || self.memory.is_at_limit_with(reserved as u64)
-    }
-
-    pub(crate) fn is_at_limit(&self) -> bool {
-        self.memory.is_at_limit_with(0)
-    }
-
-    /// For a backup that begins: returns a check of whether it must end for lack of memory.
-    pub(crate) fn backup_check(self: Arc<Self>) -> impl Fn() -> bool {
-        let began = self.memory.pressure();
-        move || self.memory.pressure().ends_backup(began)
-    }
-
-    /// Whether clients have much left to read.
-    pub(crate) fn has_backlog(&self) -> bool {
-        self.memory.unsent() >= UNSENT_BYTES_MAX
-    }
-
-    /// Refuses to begin or continue a watch: a heavy caller's while memory is short, and anybody's
-    /// as the last resort.
-    pub(crate) fn check_stream(&self, is_heavy: bool) -> Result<(), Refusal> {
-        let threshold = match is_heavy {
-            true => Pressure::Short,
-            false => Pressure::Exhausted,
-        };
-        match self.memory.pressure() < threshold {
-            true => Ok(()),
-            false => Err(self.refuse(Class::CatchUps)),
-        }
-    }
-
-    /// Counts an answer as unread by its client.
-    pub(crate) fn unsent(&self, bytes: usize) -> Counted {
-        Counted::add(&self.memory.unsent, bytes)
-    }
-
-    /// The memory that one answer may take.
-    pub(crate) fn room(&self) -> usize {
-        self.memory.room_before(Pressure::Critical)
-    }
-
-    /// The memory that applying one write may take, which every server has to do.
-    pub(crate) fn write_room(&self) -> usize {
-        self.room().min(self.memory.peer_room())
-    }
-
-    /// Sets memory aside for a request, unless others have taken it. Together they may not make
-    /// memory short, or a flood of them would have others' writes refused.
-    pub(crate) fn reserve(&self, bytes: usize) -> Result<Option<Counted>, Refusal> {
-        if bytes < 2 * COUNTED_BYTES {
-            return Ok(None);
-        }
-        let reserved = Counted::add(&self.reserved_bytes, bytes);
-        let total = self.reserved_bytes.load(Ordering::Relaxed);
-        let others = total - bytes + self.memory.unsent();
-        let is_alone = others < UNSENT_BYTES_MAX && bytes <= self.room().max(BULK_ANSWER_BYTES);
-        match is_alone || total <= self.memory.room_before(Pressure::Short) {
-            true => Ok(Some(reserved)),
-            false => Err(self.refuse(Class::RangeReads)),
-        }
+    /// Like [`check`](Self::check), for a use that sets memory aside until the result is dropped.
+    pub(crate) fn reserve(&self, wanted: Use) -> Result<Option<Counted>, Overloaded> {
+        (self.memory.reserve(wanted)).map_err(|refused| match refused.class() {
+            Some(class) => self.refuse(class),
+            None => Overloaded::for_at_least(RETRY_PAUSE_MIN),
+        })
     }
 
     /// Whether this caller's connection has streams that wait for a turn to catch up.
-    fn waits_to_catch_up(&self, user: &Principal, address: Option<SocketAddr>) -> bool {
-        let queue = self.shares[Class::CatchUps as usize].lock();
-        queue.has_waiters(user, address)
+    fn waits_to_catch_up(&self, user: &Principal, source: Source) -> bool {
+        let queue = self.classes[Class::CatchUps as usize].lock();
+        queue.has_waiters(user, source)
     }
 
     /// Waits until a stream may catch up. It cannot be refused, so it lines up again after a pause.
     /// The pause grows, which gives most turns to those that can still finish in time.
-    async fn admit_catch_up(&self, user: &Principal) -> Seat {
+    async fn admit_catch_up(&self, origin: &Origin, user: &Principal) -> Permit {
         let mut pause = CATCH_UP_PAUSE_MIN;
         loop {
-            if let Ok(seat) = self.admit(Class::CatchUps, user, Cost::READ).await {
-                return seat;
+            if let Ok(permit) = self.admit(origin, Class::CatchUps, user, Cost::READ).await {
+                return permit;
             }
             tokio::time::sleep(pause).await;
             pause = CATCH_UP_PAUSE_MAX.min(pause * 2);
         }
     }
 
-    fn refuse(&self, class: Class) -> Refusal {
-        lock(&self.shares[class as usize].strain).note(clock::now(), None);
+    fn refuse(&self, class: Class) -> Overloaded {
+        lock(&self.classes[class as usize].strain).note(clock::now(), None);
         self.metrics.refused_overloaded.increment(1);
-        refusal(Duration::from_millis(100))
+        Overloaded::for_at_least(RETRY_PAUSE_MIN)
     }
 
-    async fn admit(&self, class: Class, user: &Principal, cost: Cost) -> Result<Seat, Refusal> {
-        match self.shares[class as usize].try_seat(cost) {
-            Some(seat) => Ok(seat),
-            None => self.wait_for_seat(class, user, cost).await,
-        }
-    }
-
-    async fn wait_for_seat(
+    async fn admit(
         &self,
+        origin: &Origin,
         class: Class,
         user: &Principal,
         cost: Cost,
-    ) -> Result<Seat, Refusal> {
-        let share = &self.shares[class as usize];
+    ) -> Result<Permit, Overloaded> {
+        match self.classes[class as usize].try_permit(cost) {
+            Some(permit) => Ok(permit),
+            None => self.wait_for_permit(origin, class, user, cost).await,
+        }
+    }
+
+    async fn wait_for_permit(
+        &self,
+        origin: &Origin,
+        class: Class,
+        user: &Principal,
+        cost: Cost,
+    ) -> Result<Permit, Overloaded> {
+        let share = &self.classes[class as usize];
         let Origin {
-            address, timeout, ..
-        } = ORIGIN.try_get().unwrap_or_default();
+            source, timeout, ..
+        } = *origin;
+        let bytes_max = self.memory.ledger().room(Work::Waiting) as u64;
         let mut waiting = {
             let mut queue = share.lock();
             let (user, (waker, admitted)) = (user.clone(), oneshot::channel());
-            let ticket = queue.push(Flow { user, address }, cost, waker);
+            let ticket = queue.push(Flow { user, source }, cost, waker);
             // Dropping a waker refuses its request.
-            let bytes_max = WAITING_BYTES_MAX.min(self.memory.limit().unwrap_or(u64::MAX) / 16);
             while queue.shed(bytes_max).is_some() {}
             share.dispatch(&mut queue);
             Waiting {
@@ -532,16 +470,17 @@ impl Admission {
         let outcome = tokio::time::timeout(wait_limit(timeout), &mut waiting.admitted).await;
         let waited = began.elapsed();
         share.waited.record(waited);
-        if !outcome.is_ok_and(|it| it.is_ok()) {
+        if !outcome.is_ok_and(|woken| woken.is_ok()) {
             return Err(self.refuse(class));
         }
         lock(&share.strain).note(clock::now(), Some(waited));
-        Ok(share.seat(cost))
+        Ok(share.permit(cost))
     }
 
     /// The callers with the most waiting requests, the heaviest first.
     fn heaviest(&self) -> Vec<(Flow, usize)> {
-        let backlogs = (self.shares.iter()).flat_map(|it| Vec::from_iter(it.lock().backlogs()));
+        let backlogs =
+            (self.classes.iter()).flat_map(|share| Vec::from_iter(share.lock().backlogs()));
         lock(&self.heaviest).sample(backlogs, Instant::now())
     }
 
@@ -551,11 +490,12 @@ impl Admission {
     pub(crate) fn overload(&self) -> Option<String> {
         // Also sampled before an overload, so that its first report has names.
         let heaviest = self.heaviest();
-        let (now, shares) = (clock::now(), Class::ALL.iter().zip(&self.shares));
-        let strained = shares
-            .filter(|(class, it)| **class != Class::Logins && lock(&it.strain).is_overloaded(now));
+        let (now, queues) = (clock::now(), Class::ALL.iter().zip(&self.classes));
+        let strained = queues.filter(|(class, share)| {
+            **class != Class::Logins && lock(&share.strain).is_overloaded(now)
+        });
         let mut classes: Vec<_> = strained
-            .map(|(it, _)| it.name().replace('_', " "))
+            .map(|(class, _)| class.name().replace('_', " "))
             .collect();
         let is_port_strained = lock(&self.port_strain).is_overloaded(now);
         if classes.is_empty() && is_port_strained {
@@ -565,9 +505,14 @@ impl Admission {
             return None;
         }
         let mut parts = vec![format!("{} wait or are refused", classes.join(" and "))];
-        parts.extend(self.memory.shortage());
-        for (Flow { user, address }, requests) in heaviest {
-            let at = address.map_or_else(String::new, |it| format!(" at {it}"));
+        parts.extend(self.memory.ledger().shortage());
+        for (Flow { user, source }, requests) in heaviest {
+            let at = match source {
+                Source::Server => String::new(),
+                // They come from any of its ports.
+                Source::Releases(host) => format!(" at {}", SocketAddr::new(host, 0)),
+                Source::Connection(address) => format!(" at {address}"),
+            };
             parts.push(format!("{requests} of {:?}{at}", user.as_str()));
         }
         if is_port_strained && let Some((host, calls)) = self.footprints.heaviest_host() {
@@ -577,16 +522,10 @@ impl Admission {
     }
 }
 
-/// Retries are spread out, so that callers who were refused together do not return together.
-fn refusal(least: Duration) -> Refusal {
-    let retry_after_ms = least.as_millis() as u64 + clock::random_u64().unwrap_or(0) % 400;
-    Refusal::Overloaded { retry_after_ms }
-}
-
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use quorate_replica::admission::Growth;
+    use quorate_replica::admission::{BULK_ANSWER_BYTES, Budget, COUNTED_BYTES, Growth};
 
     use super::*;
 
@@ -595,7 +534,9 @@ mod tests {
             Arc::new(Metrics::new("1")),
             Arc::new(Memory::with_limit(Some(1 << 30))),
         );
-        admission.shares[Class::RangeReads as usize].lock().capacity = 1;
+        admission.classes[Class::RangeReads as usize]
+            .lock()
+            .capacity = 1;
         (admission, Principal::new("batch").unwrap())
     }
 
@@ -603,20 +544,21 @@ mod tests {
     async fn a_cancelled_call_frees_its_place_even_if_it_was_just_admitted() {
         let (admission, user) = start();
         for is_admitted in [false, true] {
-            let mut seat = Some(
+            let mut permit = Some(
                 admission
-                    .admit_read(Class::RangeReads, &user)
+                    .admit_read(&Origin::SERVER, None, Class::RangeReads, &user)
                     .now_or_never()
                     .unwrap(),
             );
-            let mut next = Box::pin(admission.admit_read(Class::RangeReads, &user));
+            let mut next =
+                Box::pin(admission.admit_read(&Origin::SERVER, None, Class::RangeReads, &user));
             assert!((&mut next).now_or_never().is_none());
-            seat.take_if(|_| is_admitted);
-            drop((next, seat));
+            permit.take_if(|_| is_admitted);
+            drop((next, permit));
         }
         assert!(
             admission
-                .admit_read(Class::RangeReads, &user)
+                .admit_read(&Origin::SERVER, None, Class::RangeReads, &user)
                 .now_or_never()
                 .is_some()
         );
@@ -625,24 +567,25 @@ mod tests {
     #[tokio::test]
     async fn a_call_that_cannot_finish_in_time_is_refused_and_the_heaviest_caller_is_named() {
         let (admission, user) = start();
-        let _seat = admission.admit_read(Class::RangeReads, &user).await;
-        let mut patient = Box::pin(admission.admit_read(Class::RangeReads, &user));
+        let _permit = admission
+            .admit_read(&Origin::SERVER, None, Class::RangeReads, &user)
+            .await;
+        let mut patient =
+            Box::pin(admission.admit_read(&Origin::SERVER, None, Class::RangeReads, &user));
         assert!((&mut patient).now_or_never().is_none() && admission.overload().is_none());
         let timeout = Some(Duration::from_millis(2));
-        let hurried = ORIGIN.scope(
-            Origin {
-                timeout,
-                ..Origin::default()
-            },
-            admission.admit_read(Class::RangeReads, &user),
-        );
+        let origin = Origin {
+            timeout,
+            ..Origin::SERVER
+        };
+        let hurried = admission.admit_read(&origin, None, Class::RangeReads, &user);
         assert!(matches!(
             hurried.await,
-            Err(Refusal::Overloaded {
+            Err(Overloaded {
                 retry_after_ms: 100..500
             })
         ));
-        let strain = &admission.shares[Class::RangeReads as usize].strain;
+        let strain = &admission.classes[Class::RangeReads as usize].strain;
         lock(strain).note(clock::now() + Duration::from_secs(1), None);
         let why = admission.overload().unwrap();
         assert_eq!(why, "range reads wait or are refused; 1 of \"batch\"");
@@ -658,8 +601,10 @@ mod tests {
         let why = admission.overload().unwrap();
         assert_eq!(why, "calls at the client port wait or are refused");
         let connections = ["127.0.0.2:1", "127.0.0.2:2", "127.0.0.3:1"]
-            .map(|it| admission.footprints.open(it.parse().unwrap()));
-        let _waiting = connections.each_ref().map(|it| it.count_waiting_call());
+            .map(|address| admission.footprints.open(address.parse().unwrap()));
+        let _waiting = connections
+            .each_ref()
+            .map(|connection| connection.count_waiting_call());
         let why = admission.overload().unwrap();
         assert!(why.ends_with("; 2 from 127.0.0.2 at the port"), "{why}");
     }
@@ -667,20 +612,16 @@ mod tests {
     #[tokio::test]
     async fn a_read_waits_for_its_own_connection_only_and_no_longer_than_half_its_deadline() {
         let (admission, user) = start();
-        let read = |backlog: &Arc<backlog::Backlog>, timeout_ms: Option<u64>| {
+        let read = async |backlog: &Backlog, timeout_ms: Option<u64>| {
             let origin = Origin {
                 timeout: timeout_ms.map(Duration::from_millis),
-                ..Origin::default()
+                ..Origin::SERVER
             };
-            let read = BACKLOG.scope(
-                Arc::clone(backlog),
-                admission.admit_read(Class::RangeReads, &user),
-            );
-            Box::pin(ORIGIN.scope(origin, read))
+            (admission.admit_read(&origin, Some(backlog), Class::RangeReads, &user)).await
         };
-        let (slow, other) = (Arc::<backlog::Backlog>::default(), Arc::default());
+        let (slow, other) = (Arc::<Backlog>::default(), Backlog::default());
         let unsent = slow.add(20 << 20);
-        let mut patient = read(&slow, Some(600_000));
+        let mut patient = Box::pin(read(&slow, Some(600_000)));
         assert!((&mut patient).now_or_never().is_none());
         assert!(read(&other, Some(600_000)).await.is_ok() && read(&slow, None).await.is_ok());
         assert!(read(&slow, Some(2)).await.is_err());
@@ -701,79 +642,83 @@ mod tests {
             growth: Growth::None,
         };
         let origin = Origin {
-            address: "127.0.0.1:7".parse().ok(),
-            ..Origin::default()
+            source: Source::Connection("127.0.0.1:7".parse().unwrap()),
+            ..Origin::SERVER
         };
         let admitted = AtomicUsize::new(0);
         let write = async |number| {
-            let _seat = match number {
-                50 => admission.admit_release(&user, cost).await.unwrap(),
-                _ => admission.admit_write(&user, cost).await.unwrap(),
+            let _permit = match number {
+                50 => admission.admit_release(origin, &user, cost).await.unwrap(),
+                _ => admission.admit_write(&origin, &user, cost).await.unwrap(),
             };
             tokio::task::yield_now().await;
             admitted.fetch_add(1, Ordering::Relaxed)
         };
-        let places = ORIGIN
-            .scope(origin, futures_util::future::join_all((0..=50).map(write)))
-            .await;
+        let places = futures_util::future::join_all((0..=50).map(write)).await;
         assert!(places[50] < 5, "{places:?}");
     }
 
     #[test]
     fn unread_answers_stop_further_large_ones_while_memory_is_short() {
         let (admission, _) = start();
-        let unread = admission.unsent(UNSENT_BYTES_MAX);
-        assert!(admission.check_answer(LARGE_BYTES).is_ok());
+        let unread = admission.memory.count_unsent(16 << 20);
+        assert!(admission.check(Use::Answer(LARGE_BYTES)).is_ok());
         admission.memory.note(750 << 20);
-        assert!(admission.check_answer(COUNTED_BYTES).is_err());
-        assert!(admission.reserve(LARGE_BYTES).is_err());
-        assert!(admission.check_answer(COUNTED_BYTES - 1).is_ok());
+        assert!(admission.check(Use::Answer(COUNTED_BYTES)).is_err());
+        assert!(admission.reserve(Use::Reservation(LARGE_BYTES)).is_err());
+        assert!(admission.check(Use::Answer(COUNTED_BYTES - 1)).is_ok());
         drop(unread);
-        assert!(admission.check_answer(LARGE_BYTES).is_ok());
+        assert!(admission.check(Use::Answer(LARGE_BYTES)).is_ok());
     }
 
     #[test]
     fn answers_count_as_used_before_the_next_reading_shows_them() {
         let (admission, _) = start();
         admission.memory.note(500 << 20);
-        let _unread = admission.unsent(200 << 20);
-        assert!(admission.check_answer(COUNTED_BYTES).is_err());
+        let _unread = admission.memory.count_unsent(200 << 20);
+        assert!(admission.check(Use::Answer(COUNTED_BYTES)).is_err());
         admission.memory.note(600 << 20);
-        assert!(admission.check_answer(COUNTED_BYTES).is_ok());
+        assert!(admission.check(Use::Answer(COUNTED_BYTES)).is_ok());
     }
 
     #[test]
     fn answers_that_are_being_built_share_the_memory_that_is_left() {
         let (admission, _) = start();
         admission.memory.note(500 << 20);
-        let first = admission.reserve(200 << 20).unwrap();
-        assert!(admission.reserve(200 << 20).is_err() && admission.reserve(1_000).is_ok());
+        let first = admission.reserve(Use::Reservation(200 << 20)).unwrap();
+        assert!(
+            admission.reserve(Use::Reservation(200 << 20)).is_err()
+                && admission.reserve(Use::Reservation(1_000)).is_ok()
+        );
         drop(first);
-        assert!(admission.reserve(200 << 20).is_ok() && admission.check_answer(400 << 20).is_err());
+        assert!(
+            admission.reserve(Use::Reservation(200 << 20)).is_ok()
+                && admission.check(Use::Answer(400 << 20)).is_err()
+        );
     }
 
     #[test]
     fn silent_connections_fill_the_port_before_their_buffers_could_fill_the_memory() {
         let (admission, _) = start();
         admission.memory.note(600 << 20);
-        let reserve = || admission.footprints.reserve_buffers();
-        let accept = || (!admission.lacks_memory_for_connections()).then(reserve);
+        let reserve = || admission.memory.count_new_connection();
+        let accept = || admission.memory.allows(Use::Connection).then(reserve);
         // 352.3 MiB are free below 93 %, and each counts 60 KiB.
         let mut silent = Vec::from_iter(std::iter::from_fn(accept).take(16_384));
         assert_eq!(silent.len(), 6_013);
         silent.pop();
-        assert!(accept().is_some() && !admission.lacks_memory());
+        assert!(accept().is_some() && admission.memory.allows(Use::Stream));
     }
 
     #[test]
     fn a_write_must_fit_into_the_fullest_server() {
         let (admission, _) = start();
         admission.memory.note(100 << 20);
-        for (peer_mib, room_mib) in [(100, 511), (700, 286), (900, 102), (950, 0)] {
+        for (peer_mib, room_mib) in [(100, 511), (700, 286), (900, 102), (950, 1)] {
             let peer = Memory::with_limit(Some(1 << 30));
             peer.note(peer_mib << 20);
             admission.memory.note_report(peer.report());
-            assert_eq!(admission.write_room() >> 20, room_mib);
+            assert_eq!(admission.memory.ledger().room(Work::Write) >> 20, room_mib);
             assert!(peer_mib + room_mib as u64 <= 1 << 10);
         }
     }
@@ -797,6 +742,7 @@ mod tests {
         let passes = |class, growth| {
             let cost = Cost::READ;
             let admitted = admission.admit_write(
+                &Origin::SERVER,
                 &user,
                 WriteCost {
                     class,
@@ -810,10 +756,14 @@ mod tests {
         {
             admission.memory.note(used_mib << 20);
             assert_eq!(passes(Class::BulkWrites, Growth::Data), bulk);
-            assert_eq!(admission.check_answer(BULK_ANSWER_BYTES).is_ok(), bulk);
+            assert_eq!(
+                admission.check(Use::Answer(BULK_ANSWER_BYTES)).is_ok(),
+                bulk
+            );
             assert_eq!(passes(Class::Writes, Growth::Data), small);
             assert!(
-                passes(Class::BulkWrites, Growth::None) && admission.check_answer(1_000).is_ok()
+                passes(Class::BulkWrites, Growth::None)
+                    && admission.check(Use::Answer(1_000)).is_ok()
             );
         }
         admission.memory.note(0);
@@ -824,7 +774,7 @@ mod tests {
             admission.memory.note_report(peer.report());
             assert_eq!(passes(Class::BulkWrites, Growth::Data), bulk);
             assert_eq!(passes(Class::Writes, Growth::Data), small);
-            assert!(admission.check_answer(BULK_ANSWER_BYTES).is_ok());
+            assert!(admission.check(Use::Answer(BULK_ANSWER_BYTES)).is_ok());
         }
         // A peer is full. That alone must not leave the groups without leaders.
         for (used_mib, passed) in [(700, true), (850, false)] {

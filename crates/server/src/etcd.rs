@@ -11,7 +11,7 @@ use axum::Router;
 use quorate_coord::kv::{AuthError, AuthStore, KvError};
 use quorate_coord::{Command, Outcome, Rejection, Reply, RequestKey};
 use quorate_replica::{Request as Call, Response as Answer};
-use quorate_types::{LogIndex, Revision, TraceId};
+use quorate_types::{LogIndex, Revision};
 use quorate_wire::api;
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb, v3lockpb};
 use tonic::Status;
@@ -51,15 +51,14 @@ mod watch;
 
 use crate::api::ApiState;
 use crate::config::KeySpaceConfig;
+use crate::context::CallContext;
 use crate::publish::Version;
 
 pub(crate) use auth::draw_token_key;
 pub(crate) use caller::{Caller, catch_up, shows_token, user_of_token};
 pub(crate) use compaction::COUNT_INTERVAL;
 pub(crate) use compaction::compact_forever;
-pub(crate) use errors::{
-    behind, not_served, of_auth as refused_by_auth, of_refusal, of_refused_stream,
-};
+pub(crate) use errors::{behind, not_served, of_auth as refused_by_auth};
 pub(crate) use gate::Gate;
 pub(crate) use group_history::trim_group_history_forever;
 pub(crate) use maintenance::alarm_name;
@@ -177,14 +176,14 @@ impl Etcd {
         };
         let proposal = self.api.proposal(
             principal,
-            TraceId::default(),
+            caller.context.trace(),
             RequestKey::Unkeyed,
             api::CONTRACT,
             command,
         );
-        let (outcome, index) = match self.api.calls.call(proposal).await {
+        let (outcome, index) = match self.api.calls.call(&caller.context, proposal).await {
             Answer::Applied { outcome, index } => (outcome, index),
-            Answer::Refused(refusal) => return Err(of_refusal(refusal)),
+            Answer::Refused(refusal) => return Err(errors::of_refusal(refusal)),
             Answer::Unknown => return Err(errors::timed_out()),
             other => unreachable!("a proposal was answered with {other:?}"),
         };
@@ -207,7 +206,7 @@ impl Etcd {
         } else if self.api.contact.is_stuck() {
             return Err(behind());
         } else {
-            self.read_index().await?
+            self.read_index(&caller.context).await?
         };
         let publisher = &self.api.publisher;
         let reached = async {
@@ -230,10 +229,10 @@ impl Etcd {
     }
 
     /// The index of what was committed anywhere when the call arrived.
-    pub(crate) async fn read_index(&self) -> Result<LogIndex, Status> {
-        match self.api.calls.call(Call::Read).await {
+    pub(crate) async fn read_index(&self, context: &CallContext) -> Result<LogIndex, Status> {
+        match self.api.calls.call(context, Call::Read).await {
             Answer::ReadAt { index } => Ok(index),
-            Answer::Refused(refusal) => Err(of_refusal(refusal)),
+            Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
             Answer::Unknown => Err(errors::timed_out()),
             other => unreachable!("a read was answered with {other:?}"),
         }
@@ -242,14 +241,6 @@ impl Etcd {
     /// The newest revision, for answers that concern no version in particular.
     pub(crate) fn revision_now(&self) -> u64 {
         self.api.publisher.version().state.kv().revision()
-    }
-}
-
-/// A refusal as a whole response. Clients of the native API understand it too.
-pub(crate) fn refusal_response(status: Status, is_grpc: bool) -> axum::response::Response {
-    match is_grpc {
-        true => status.into_http(),
-        false => gateway::error(&status),
     }
 }
 

@@ -10,6 +10,7 @@ pub(crate) mod limits;
 pub(crate) mod meter;
 pub(crate) mod pacer;
 mod record;
+pub(crate) mod refusal;
 mod request_size;
 mod send_away;
 mod slots;
@@ -31,6 +32,7 @@ use axum::{Extension, Json, Router};
 use futures_util::FutureExt;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
+use quorate_replica::admission::{Source, Use};
 use quorate_types::{Action, GroupName, Principal};
 use quorate_wire::PolledLast;
 use quorate_wire::api::{ApiError, Phase};
@@ -51,9 +53,10 @@ use self::send_away::{REDIAL_DELAY, Redials};
 use self::slots::{Slot, Slots};
 use self::socket::Socket;
 use crate::admission::footprint::Footprint;
-use crate::admission::{Admission, ORIGIN, Origin};
+use crate::admission::{Admission, Origin};
 use crate::api::{ApiState, ServerApi, group_state};
 use crate::contact::NO_LEADER_TIME;
+use crate::context::CallContext;
 use crate::etcd::{Etcd, Gate};
 use crate::metrics::Metrics;
 use crate::policy::{Kind, Policy, Tag};
@@ -107,7 +110,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
         let origin = Origin {
-            address: Some(self.connection.address),
+            source: Source::Connection(self.connection.address),
             timeout: timeout_of(request.headers()),
             is_json: !access::is_grpc(request.headers()),
             retry_age_ms: (request.headers().get(&headers::RETRY_AGE))
@@ -124,10 +127,11 @@ impl hyper::service::Service<Request<Incoming>> for Service {
         let is_stream = policy.has(Tag::StreamsRequests);
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
-            // Other requests count inflated for as long as their call lasts.
+            // Thousands of a stream's messages can pass the check on arrival while they are
+            // compressed. Other requests count inflated for as long as their call lasts.
             let admission = is_stream.then(|| Arc::clone(&routes.admission));
             let check_inflated = move |bytes| match &admission {
-                Some(admission) => admission.check_inflated(bytes),
+                Some(admission) => admission.check(Use::Decoding(bytes)),
                 None => Ok(()),
             };
             let mut request = match gzip::is_used(request.headers()) {
@@ -144,8 +148,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 }
             })
         };
-        // A connection takes memory too.
-        if policy.kind.is_vital() && !self.routes.admission.is_at_limit() {
+        if policy.kind.is_vital() && self.routes.admission.memory.allows(Use::VitalConnection) {
             self.slot.protect();
         }
         // Probes, polls and the console would drown the calls that people look for.
@@ -154,8 +157,12 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             Kind::Vital | Kind::KeepAlive | Kind::Stream => None,
             _ => self.routes.traces.of_call(&request, is_api),
         };
-        let serving = Arc::clone(&self.meter).serve(policy, request, handler);
-        let serving = ORIGIN.scope(origin, serving);
+        let context = CallContext {
+            span: traced.as_ref().map(|traced| traced.span()),
+            footprint: Some(Arc::clone(&self.footprint)),
+            ..CallContext::detached(origin)
+        };
+        let serving = Arc::clone(&self.meter).serve(policy, context, request, handler);
         match traced {
             Some(traced) => Box::pin(traced.run(serving).map(Ok)),
             None => Box::pin(serving.map(Ok)),
@@ -257,7 +264,7 @@ async fn accept_forever(
                 continue;
             }
         };
-        if slots.is_full(routes.admission.lacks_memory_for_connections()) {
+        if slots.is_full(!routes.admission.memory.allows(Use::Connection)) {
             full_at.store(Some(Arc::new(Instant::now())));
             if full.allows() {
                 tracing::warn!(
@@ -315,7 +322,7 @@ async fn serve(
             gate.await_fitness(REDIAL_DELAY).await;
         }
     };
-    let reserved = routes.admission.footprints.reserve_buffers();
+    let reserved = routes.admission.memory.count_new_connection();
     let service = |principal| Service {
         principal,
         connection,
@@ -382,9 +389,13 @@ where
 pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
     let (gate, admission) = (Gate::new(etcd), Arc::clone(&api.calls.admission));
     let traces = Arc::clone(&api.calls.traces);
-    let grpc = quorate_wire::routes(Arc::new(ServerApi {
-        state: Arc::clone(&api),
-    }))
+    let state = Arc::clone(&api);
+    let grpc = quorate_wire::routes_by_call(move |request| {
+        Arc::new(ServerApi {
+            state: Arc::clone(&state),
+            context: CallContext::of(request).clone(),
+        })
+    })
     .into_axum_router()
     .reset_fallback()
     .layer(from_fn_with_state(Arc::clone(&api), witness::guard));

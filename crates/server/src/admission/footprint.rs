@@ -8,34 +8,28 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Instant;
 
-use futures_util::future::Either;
 use quorate_heap::Account;
+use quorate_replica::admission::Budget;
 use tokio_util::sync::CancellationToken;
 
+use super::Counted;
+use super::backlog::Backlog;
 use super::eviction::{Usage, victims};
 use super::memory::Memory;
 use super::registry::{Registration, Registry};
 use super::slow_streams::LAG_MAX;
 use super::unread::Unread;
-use super::{Budget, Counted};
 use crate::metrics::{Metrics, resident_bytes};
 use crate::throttle::Throttle;
 
 /// Memory is checked whenever buffers have grown by this much, since a flood delays timers.
 const CHECK_BYTES: usize = 4 << 20;
-/// What a connection takes once it is in use.
-const BUFFER_BYTES: usize = 60 << 10;
-
-tokio::task_local! {
-    static CURRENT: Arc<Footprint>;
-}
 
 /// The footprints of all open connections.
 pub(crate) struct Footprints {
     memory: Arc<Memory>,
     open: Registry<Footprint>,
     unchecked_bytes: AtomicUsize,
-    reserved_bytes: Arc<AtomicUsize>,
     metrics: Arc<Metrics>,
     warnings: Throttle,
 }
@@ -46,7 +40,6 @@ impl Footprints {
             memory,
             open: Registry::default(),
             unchecked_bytes: AtomicUsize::new(0),
-            reserved_bytes: Arc::default(),
             metrics,
             warnings: Throttle::default(),
         })
@@ -61,23 +54,19 @@ impl Footprints {
             calls: Arc::default(),
             waiting_calls: Arc::default(),
             unread: Unread::default(),
+            backlog: Arc::default(),
             intake_bytes: Default::default(),
             evicted: CancellationToken::new(),
         })
     }
 
-    /// Sets memory aside for a connection that has yet to allocate its buffers. Thousands of silent
-    /// ones can begin at once, faster than any could be closed.
-    pub(crate) fn reserve_buffers(&self) -> Counted {
-        Counted::add(&self.reserved_bytes, BUFFER_BYTES)
-    }
-
-    pub(super) fn reserved_bytes(&self) -> usize {
-        self.reserved_bytes.load(Relaxed)
-    }
-
     pub(super) fn update_metric(&self) {
-        let bytes: usize = self.open.list().iter().map(|it| it.account.bytes()).sum();
+        let bytes: usize = self
+            .open
+            .list()
+            .iter()
+            .map(|open| open.account.bytes())
+            .sum();
         self.metrics.http_buffer_bytes.set(bytes as f64);
     }
 
@@ -95,12 +84,12 @@ impl Footprints {
     /// Reads the process's memory use, and closes the connections that hold too much of it.
     pub(super) fn check_memory(&self) {
         self.memory.note(resident_bytes().unwrap_or(0));
-        let Some(budget) = self.memory.connection_budget() else {
+        let Some(budget) = self.memory.ledger().connection_budget() else {
             return;
         };
         let (mut open, now) = (self.open.list(), Instant::now());
-        open.retain(|it| !it.evicted.is_cancelled());
-        let usages = Vec::from_iter(open.iter().map(|it| it.usage(now)));
+        open.retain(|connection| !connection.evicted.is_cancelled());
+        let usages = Vec::from_iter(open.iter().map(|connection| connection.usage(now)));
         for index in victims(&usages, budget) {
             open[index].evicted.cancel();
             self.metrics.http_limit_closures.increment(1);
@@ -122,7 +111,7 @@ impl Footprints {
     }
 }
 
-/// One connection's memory. Run each of its tasks by [`measure`](Self::measure) or [`inherit`].
+/// One connection's memory. Run each of its tasks by [`measure`](Self::measure).
 pub(crate) struct Footprint {
     all: Arc<Footprints>,
     _registration: Registration<Self>,
@@ -132,6 +121,7 @@ pub(crate) struct Footprint {
     /// New calls that wait for their turn at the port.
     waiting_calls: Arc<AtomicUsize>,
     unread: Unread,
+    pub(crate) backlog: Arc<Backlog>,
     /// This connection's bytes in each [`Budget`].
     intake_bytes: [Arc<AtomicUsize>; Budget::COUNT],
     /// Cancelled when the connection has to close.
@@ -139,14 +129,9 @@ pub(crate) struct Footprint {
 }
 
 impl Footprint {
-    /// The footprint of the connection that the current task serves, if any.
-    pub(crate) fn current() -> Option<Arc<Self>> {
-        CURRENT.try_get().ok()
-    }
-
     /// Charges this connection for the buffers that a task allocates.
     pub(crate) fn measure<F: Future>(self: Arc<Self>, task: F) -> impl Future<Output = F::Output> {
-        let mut task = Box::pin(CURRENT.scope(Arc::clone(&self), task));
+        let mut task = Box::pin(task);
         poll_fn(move |cx| {
             let before = self.account.bytes();
             let polled = self.account.charge(|| task.as_mut().poll(cx));
@@ -188,13 +173,5 @@ impl Footprint {
             stale_bytes: self.unread.bytes_older_than(LAG_MAX, now),
             is_vital: held(Budget::VitalStreams) > 0,
         }
-    }
-}
-
-/// Charges the current connection for a task that one of its calls spawns.
-pub(crate) fn inherit<F: Future>(task: F) -> impl Future<Output = F::Output> {
-    match Footprint::current() {
-        Some(footprint) => Either::Left(footprint.measure(task)),
-        None => Either::Right(Box::pin(task)),
     }
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use quorate_coord::kv::{Blob, KeyRange, KvError};
+use quorate_replica::admission::Use;
 use quorate_replica::{KvNotice, KvWatchRefusal, KvWatchSpec, NO_WATCH_ID};
 use quorate_wire::etcd::etcdserverpb as pb;
 use tokio_stream::Stream;
@@ -24,11 +25,9 @@ use crate::http::meter::Meter;
 use crate::publish::kv_hub::KvStream;
 use crate::publish::kv_hub::reader::KvReader;
 
+use crate::context::CallContext;
 use answer::Answer;
 pub(super) use service::{Mailbox, WatchService};
-
-/// While memory is short, a stream gets no more watches than this. Writers need that memory.
-const MANY_WATCHES: usize = 10_000;
 
 type Answers = Pin<Box<dyn Stream<Item = Result<Answer, Status>> + Send>>;
 
@@ -36,19 +35,19 @@ impl Etcd {
     fn watch(&self, request: Request<Streaming<pb::WatchRequest>>) -> Answers {
         let (metadata, mut extensions, requests) = request.into_parts();
         let meter = extensions.remove::<Arc<Meter>>();
-        let context = Request::from_parts(metadata, extensions, ());
+        let context = CallContext::of(&extensions).clone();
+        let head = Request::from_parts(metadata, extensions, ());
         // A bad token is refused with the first watch.
-        let user =
-            (self.caller(&context)).map_or_else(|_| crate::tls::anonymous(), |it| it.sharer());
-        let (stream, reader) = self.api.kv_hub.open(user);
+        let user = (self.caller(&head)).map_or_else(|_| crate::tls::anonymous(), |it| it.sharer());
+        let (stream, reader) = self.api.kv_hub.open(&context, user);
         let etcd = self.clone();
         let hearing = async move {
             tokio::select! {
-                status = etcd.hear(&context, &stream, requests) => status,
+                status = etcd.hear(&head, &stream, requests) => status,
                 never = etcd.tick_watches(&stream) => never,
             }
         };
-        let hearing = crate::admission::footprint::inherit(hearing);
+        let hearing = context.charge(hearing);
         let hearing = match meter {
             Some(meter) => tokio::spawn(meter.pace(hearing)),
             None => tokio::spawn(hearing),
@@ -116,7 +115,7 @@ impl Etcd {
     /// just stops asking, its watches go on.
     async fn hear(
         &self,
-        context: &Request<()>,
+        head: &Request<()>,
         stream: &KvStream,
         mut requests: Streaming<pb::WatchRequest>,
     ) -> Status {
@@ -127,12 +126,12 @@ impl Etcd {
             };
             match union {
                 Some(pb::watch_request::RequestUnion::CreateRequest(create)) => {
-                    let is_heavy = stream.watch_count() >= MANY_WATCHES;
-                    if let Err(refusal) = self.api.calls.admission.check_stream(is_heavy) {
+                    let siblings = stream.watch_count();
+                    if let Err(refusal) = self.api.calls.admission.check(Use::Watch { siblings }) {
                         return errors::of_refused_stream(refusal);
                     }
                     let spec = spec(&create);
-                    match self.may_watch(context, &spec.range) {
+                    match self.may_watch(head, &spec.range) {
                         // No revision is negative; etcd answers this without checking the caller's
                         // right.
                         _ if spec.start_revision < 0 => {
@@ -153,8 +152,8 @@ impl Etcd {
         std::future::pending().await
     }
 
-    fn may_watch(&self, context: &Request<()>, range: &KeyRange) -> Result<(), Status> {
-        let caller = self.caller(context)?;
+    fn may_watch(&self, head: &Request<()>, range: &KeyRange) -> Result<(), Status> {
+        let caller = self.caller(head)?;
         let version = self.api.publisher.version();
         let checked = caller.check(version.state.auth(), |auth, user| {
             auth.check_range(user, range)

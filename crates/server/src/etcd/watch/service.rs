@@ -13,6 +13,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, Empty, Stream, StreamExt};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
+use quorate_replica::admission::{BULK_ANSWER_BYTES, Use, Work};
 use quorate_wire::SmallBuffers;
 use quorate_wire::etcd::etcdserverpb as pb;
 use tonic::body::Body;
@@ -23,7 +24,8 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Answers;
 use super::answer::{Answer, Pieces};
-use crate::admission::{Admission, BULK_ANSWER_BYTES, Counted, Intake, answer_copies};
+use crate::admission::{Admission, Counted, Intake};
+use crate::context::CallContext;
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
 use crate::publish::kv_hub::reader::MEMORY_WAIT_MAX;
 
@@ -57,12 +59,13 @@ impl Service<http::Request<Body>> for WatchService {
                 Grpc::new(SmallBuffers::<pb::WatchResponse, pb::WatchRequest>::default())
                     .max_decoding_message_size(MESSAGE_BYTES_MAX)
                     .accept_compressed(CompressionEncoding::Gzip);
+            let is_json = CallContext::of(request.extensions()).origin.is_json;
             let mut answers = None;
             let mut response = grpc
                 .streaming(WatchMethod(&etcd, &mut answers), request)
                 .await;
             if let Some(answers) = answers {
-                let gateway = (answer_copies() > 1).then(Mailbox::default);
+                let gateway = is_json.then(Mailbox::default);
                 response.extensions_mut().insert(gateway.clone());
                 let admission = Arc::clone(&etcd.api.calls.admission);
                 *response.body_mut() =
@@ -109,11 +112,11 @@ impl Mailbox {
 async fn reserve_json(admission: &Admission, answer: &Answer) -> Result<Option<Counted>, Status> {
     let (bytes, began) = (answer.json_memory(), Instant::now());
     loop {
-        if let Ok(reserved) = admission.reserve(bytes) {
+        if let Ok(reserved) = admission.reserve(Use::Reservation(bytes)) {
             return Ok(reserved);
         }
         let is_late = bytes > BULK_ANSWER_BYTES && began.elapsed() > MEMORY_WAIT_MAX;
-        if is_late || bytes > admission.room().max(BULK_ANSWER_BYTES) {
+        if is_late || bytes > admission.memory.ledger().room(Work::Read) {
             return Err(Status::resource_exhausted(format!(
                 "quorate: these events need {} MiB of memory as JSON, more than this server has \
                  left; watch again with `fragment`",
