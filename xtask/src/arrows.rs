@@ -55,6 +55,7 @@ const TABLE: &[Row] = &[
     row("fence", &[]),
     row("agent", &["text", "times", "wire", "client", "failover"]),
     row("store", &["client"]),
+    row("kit", &[]),
     // The SDK's API uses `types` and `wire`; `member plan` gets quorum shapes from `consensus`.
     row(
         "cli",
@@ -72,6 +73,7 @@ const TABLE: &[Row] = &[
             "fence",
             "heap",
             "store",
+            "kit",
         ],
     ),
     row(

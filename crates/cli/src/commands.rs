@@ -22,7 +22,6 @@ pub(crate) mod moves;
 pub(crate) mod node;
 pub(crate) mod op;
 pub(crate) mod overload;
-pub(crate) mod ports;
 pub(crate) mod proof;
 pub(crate) mod recover;
 pub(crate) mod redis;

@@ -1,11 +1,10 @@
 //! Starts and stops the servers to compare, on free ports, with data in memory if possible.
 
-use std::fs::File;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
+use quorate_kit::{Layout, quorate_at};
 use tempfile::TempDir;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,84 +32,66 @@ impl Program {
     pub(crate) fn is_newer(&self) -> bool {
         matches!(self, Self::Etcd { is_newer: true, .. })
     }
+
+    fn command(&self, layout: &Layout, at: usize) -> Command {
+        let mut command;
+        match self {
+            Self::Etcd { path, .. } => {
+                command = Command::new(path);
+                layout.add_etcd_arguments(at, &mut command);
+                // Allows leases of one second: the minimum is 1.5 election timeouts, rounded up.
+                command.args(["--heartbeat-interval", "50", "--election-timeout", "500"]);
+                command.args(["--quota-backend-bytes", "8589934592"]);
+                command.args(["--logger", "zap", "--log-level", "error"]);
+            }
+            Self::Quorate(path, _) => {
+                command = quorate_at(path);
+                layout.add_quorate_arguments(at, &mut command);
+            }
+        }
+        // Hashing would take most of the time.
+        command.args(["--bcrypt-cost", "4"]);
+        command
+    }
 }
 
 /// Servers that run until this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Servers {
-    processes: Vec<Child>,
+    servers: quorate_kit::Servers,
     pub(crate) endpoints: Vec<String>,
-    directory: TempDir,
+    _directory: TempDir,
 }
 
 impl Servers {
     /// Starts the servers, which may need a moment before they answer.
     pub(crate) fn start(program: &Program) -> anyhow::Result<Self> {
-        let directory = scratch()?;
-        let mut servers = Self {
-            processes: Vec::new(),
-            endpoints: Vec::new(),
-            directory,
+        let count = match program {
+            Program::Etcd { .. } => 1,
+            Program::Quorate(_, count) => *count,
         };
-        match program {
-            Program::Etcd { path, .. } => {
-                let [client, peer] = ports(2)?[..] else {
-                    bail!("two ports were asked for");
-                };
-                servers.spawn(etcd(path, servers.directory.path(), client, peer), client)?;
-            }
-            Program::Quorate(path, count) => {
-                let ports = ports(2 * count)?;
-                for at in 0..*count {
-                    let command = quorate(path, servers.directory.path(), &ports, at);
-                    servers.spawn(command, ports[2 * at])?;
-                }
-            }
+        let directory = scratch()?;
+        let mut servers = quorate_kit::Servers::new(Layout::on_loopback(directory.path(), count)?);
+        for at in 0..count {
+            let mut command = program.command(&servers.layout, at);
+            let started = servers.start(at, &mut command);
+            started.with_context(|| format!("start {}", command.get_program().display()))?;
         }
-        Ok(servers)
-    }
-
-    fn spawn(&mut self, mut command: Command, port: u16) -> anyhow::Result<()> {
-        let log = self.log(self.processes.len());
-        let log = File::create(&log).with_context(|| format!("create {}", log.display()))?;
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log)
-            .spawn()
-            .with_context(|| format!("start {}", command.get_program().display()))?;
-        self.processes.push(child);
-        self.endpoints.push(format!("http://127.0.0.1:{port}"));
-        Ok(())
-    }
-
-    fn log(&self, at: usize) -> PathBuf {
-        self.directory.path().join(format!("{at}.log"))
+        Ok(Self {
+            endpoints: servers.layout.endpoints(),
+            servers,
+            _directory: directory,
+        })
     }
 
     /// The exit status and last output of a server that has ended, if one has.
     pub(crate) fn last_words(&mut self) -> Option<String> {
-        for at in 0..self.processes.len() {
-            if let Ok(Some(status)) = self.processes[at].try_wait() {
-                let log = std::fs::read_to_string(self.log(at)).unwrap_or_default();
-                let panic = log.find("panic").unwrap_or(log.len());
-                let from = panic.min(log.len().saturating_sub(2_000));
-                let from = (0..=from).rev().find(|at| log.is_char_boundary(*at));
-                let said: String = log[from.unwrap_or(0)..].chars().take(3_000).collect();
-                return Some(format!("server {at} ended ({status}): {said}"));
-            }
-        }
-        None
-    }
-}
-
-impl Drop for Servers {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            // It may be gone already.
-            let _ = process.kill();
-            let _ = process.wait();
-        }
+        let (server, status) = self.servers.ended()?;
+        let log = std::fs::read_to_string(&server.log).unwrap_or_default();
+        let panic = log.find("panic").unwrap_or(log.len());
+        let from = log.floor_char_boundary(panic.min(log.len().saturating_sub(2_000)));
+        let said: String = log[from..].chars().take(3_000).collect();
+        Some(format!("server {} ended ({status}): {said}", server.name))
     }
 }
 
@@ -125,59 +106,4 @@ fn scratch() -> anyhow::Result<TempDir> {
         builder.tempdir()
     }
     .context("make a folder for the servers' data")
-}
-
-/// Free ports. All are bound at once, so that they differ, and then released.
-fn ports(count: usize) -> anyhow::Result<Vec<u16>> {
-    let held: Vec<TcpListener> = (0..count)
-        .map(|_| TcpListener::bind("127.0.0.1:0"))
-        .collect::<Result<_, _>>()
-        .context("find free ports")?;
-    let ports = held.iter().map(|held| Ok(held.local_addr()?.port()));
-    ports.collect()
-}
-
-fn etcd(path: &Path, directory: &Path, client: u16, peer: u16) -> Command {
-    let client = format!("http://127.0.0.1:{client}");
-    let peer = format!("http://127.0.0.1:{peer}");
-    let mut command = Command::new(path);
-    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("ETCD_")) {
-        command.env_remove(name);
-    }
-    command
-        .arg("--data-dir")
-        .arg(directory.join("etcd"))
-        .args(["--listen-client-urls", &client])
-        .args(["--advertise-client-urls", &client])
-        .args(["--listen-peer-urls", &peer])
-        .args(["--initial-advertise-peer-urls", &peer])
-        .args(["--initial-cluster", &format!("default={peer}")])
-        // Allows leases of one second: the minimum is 1.5 election timeouts, rounded up.
-        .args(["--heartbeat-interval", "50", "--election-timeout", "500"])
-        .args(["--bcrypt-cost", "4"])
-        .args(["--quota-backend-bytes", "8589934592"])
-        .args(["--logger", "zap", "--log-level", "error"]);
-    command
-}
-
-fn quorate(path: &Path, directory: &Path, ports: &[u16], at: usize) -> Command {
-    let members: Vec<String> = (1..)
-        .zip(ports.chunks(2))
-        .map(|(n, pair)| format!("s{n}=127.0.0.1:{}/127.0.0.1:{}", pair[1], pair[0]))
-        .collect();
-    let mut command = Command::new(path);
-    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("QUORATE_")) {
-        command.env_remove(name);
-    }
-    command
-        .args(["--die-with", &std::process::id().to_string(), "server"])
-        .args(["--name", &format!("s{}", at + 1)])
-        .args(["--initial-cluster", &members.join(",")])
-        .args(["--client-listen", &format!("127.0.0.1:{}", ports[2 * at])])
-        .args(["--peer-listen", &format!("127.0.0.1:{}", ports[2 * at + 1])])
-        // As cheap as etcd's above: hashing would take most of the time.
-        .args(["--bcrypt-cost", "4"])
-        .arg("--data-dir")
-        .arg(directory.join(format!("s{}", at + 1)));
-    command
 }

@@ -1,11 +1,11 @@
 //! The server processes of one cluster, each in its own namespace.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, bail};
-use rustix::process::{Pid, Signal, kill_process};
+use quorate_kit::{Layout, Servers, remove_variables};
+use rustix::process::Signal;
 use tempfile::TempDir;
 
 use super::lab::{address, hub_address, space};
@@ -47,10 +47,8 @@ pub(crate) struct Shape<'a> {
 
 pub(crate) struct Processes {
     program: Program,
-    size: usize,
-    through_proxies: bool,
+    servers: Servers,
     folder: TempDir,
-    running: Vec<Option<Child>>,
 }
 
 impl Processes {
@@ -61,12 +59,23 @@ impl Processes {
             Some(data) => builder.tempdir_in(data),
             None => builder.tempdir(),
         };
+        let folder = folder.context("make a folder for the servers' data")?;
+        let addresses = (0..shape.size).map(address).map(|host| {
+            (
+                format!("{host}:{CLIENT_PORT}"),
+                format!("{host}:{PEER_PORT}"),
+            )
+        });
+        let mut layout = Layout::new(folder.path(), addresses);
+        if shape.through_proxies {
+            for (at, member) in layout.members.iter_mut().enumerate() {
+                member.peer_advertised = format!("{}:{PEER_PORT}", hub_address(at));
+            }
+        }
         let mut processes = Self {
             program: program.clone(),
-            size: shape.size,
-            through_proxies: shape.through_proxies,
-            folder: folder.context("make a folder for the servers' data")?,
-            running: (0..shape.size).map(|_| None).collect(),
+            servers: Servers::new(layout),
+            folder,
         };
         for at in 0..shape.size {
             processes.start_one(at)?;
@@ -76,146 +85,70 @@ impl Processes {
 
     /// Starts a server that is not running.
     pub(crate) fn start_one(&mut self, at: usize) -> anyhow::Result<()> {
-        assert!(self.running[at].is_none(), "server {at} runs already");
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(self.log_path(at))
-            .context("open a server's log")?;
-        let child = self
-            .command(at)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log)
-            .spawn()
-            .with_context(|| format!("start a server of {}", self.program.name()))?;
-        self.running[at] = Some(child);
-        Ok(())
+        let started = self.servers.start(at, &mut self.command(at));
+        started.with_context(|| format!("start a server of {}", self.program.name()))
     }
 
     /// `ip netns exec` replaces itself with the server, so signals reach the server.
     fn command(&self, at: usize) -> Command {
-        let name = space(at);
-        let own = address(at);
-        let peer_address = |at: usize| {
-            let host = if self.through_proxies {
-                hub_address(at)
-            } else {
-                address(at)
-            };
-            format!("{host}:{PEER_PORT}")
-        };
-        let mut command = Command::new("ip");
-        command.args(["netns", "exec", &name]);
-        for (key, _) in std::env::vars() {
-            if key.starts_with("ETCD_") || key.starts_with("QUORATE_") {
-                command.env_remove(key);
-            }
-        }
-        let data = self.folder.path().join(&name);
+        let (layout, mut command) = (&self.servers.layout, Command::new("ip"));
+        command.args(["netns", "exec", &space(at)]);
         match &self.program {
             Program::Quorate(path) => {
-                let members: Vec<String> = (0..self.size)
-                    .map(|at| {
-                        let client = format!("{}:{CLIENT_PORT}", address(at));
-                        format!("{}={}/{client}", space(at), peer_address(at))
-                    })
-                    .collect();
-                command.arg(path).arg("server");
-                command.args(["--name", &name, "--insecure"]);
-                command.args(["--initial-cluster", &members.join(",")]);
-                command.args(["--client-listen", &format!("{own}:{CLIENT_PORT}")]);
-                command.args(["--peer-listen", &format!("{own}:{PEER_PORT}")]);
+                remove_variables(&mut command, "QUORATE_");
+                layout.add_quorate_arguments(at, command.arg(path));
+                command.arg("--insecure");
                 if let Ok(filter) = std::env::var("NETTEST_LOG") {
                     command.args(["--log-filter", &filter]);
                 }
-                command.arg("--data-dir").arg(data);
             }
-            Program::Etcd(path) => {
-                let members: Vec<String> = (0..self.size)
-                    .map(|at| format!("{}=http://{}", space(at), peer_address(at)))
-                    .collect();
-                let client = format!("http://{own}:{CLIENT_PORT}");
-                command.arg(path).args(["--name", &name]);
-                command.args(["--initial-cluster", &members.join(",")]);
-                command.args(["--listen-client-urls", &client]);
-                command.args(["--advertise-client-urls", &client]);
-                command.args(["--listen-peer-urls", &format!("http://{own}:{PEER_PORT}")]);
-                command.args([
-                    "--initial-advertise-peer-urls",
-                    &format!("http://{}", peer_address(at)),
-                ]);
-                command.arg("--data-dir").arg(data);
-            }
+            Program::Etcd(path) => layout.add_etcd_arguments(at, command.arg(path)),
         }
         command
     }
 
-    fn log_path(&self, at: usize) -> PathBuf {
-        self.folder.path().join(format!("{}.log", space(at)))
-    }
-
     /// Kills a server (SIGKILL).
     pub(crate) fn kill(&mut self, at: usize) -> anyhow::Result<()> {
-        let mut child = self.running[at].take().context("the server runs")?;
-        child.kill().context("kill a server")?;
-        child.wait().context("wait for a killed server")?;
-        Ok(())
+        let server = self.servers.running[at].take();
+        server.map(drop).context("the server runs")
     }
 
     pub(crate) fn signal(&self, at: usize, signal: Signal) -> anyhow::Result<()> {
-        let child = self.running[at].as_ref().context("the server runs")?;
-        let pid = i32::try_from(child.id()).context("a process id")?;
-        let pid = Pid::from_raw(pid).context("a process id")?;
-        kill_process(pid, signal).context("signal a server")
+        let server = self.servers.running[at]
+            .as_ref()
+            .context("the server runs")?;
+        server.signal(signal).context("signal a server")
     }
 
     /// Whether a server has ended after SIGTERM, so that it can be started again.
     pub(crate) fn has_ended(&mut self, at: usize) -> anyhow::Result<bool> {
-        let Some(child) = &mut self.running[at] else {
-            return Ok(true);
-        };
-        let ended = child.try_wait().context("look at a server")?.is_some();
-        if ended {
-            self.running[at] = None;
+        let running = &mut self.servers.running[at];
+        if let Some(server) = running
+            && server.try_wait().context("look at a server")?.is_some()
+        {
+            *running = None;
         }
-        Ok(ended)
+        Ok(running.is_none())
     }
 
     /// Fails with the end of its log if a server has ended by itself.
     pub(crate) fn check(&mut self) -> anyhow::Result<()> {
-        for at in 0..self.size {
-            if let Some(child) = &mut self.running[at]
-                && let Ok(Some(status)) = child.try_wait()
-            {
-                let log = std::fs::read_to_string(self.log_path(at)).unwrap_or_default();
-                let from = log.char_indices().rev().nth(2_000).map_or(0, |(at, _)| at);
-                bail!("server {} ended ({status}): {}", space(at), &log[from..]);
-            }
+        if let Some((server, status)) = self.servers.ended() {
+            let log = std::fs::read_to_string(&server.log).unwrap_or_default();
+            let from = log.char_indices().rev().nth(2_000).map_or(0, |(at, _)| at);
+            bail!("server {} ended ({status}): {}", server.name, &log[from..]);
         }
         Ok(())
     }
 
     /// Kills all servers.
     pub(crate) fn end(&mut self) {
-        for child in self.running.iter_mut() {
-            if let Some(mut child) = child.take() {
-                // It may be gone already.
-                let _ = child.kill();
-                let _ = child.wait();
-            }
-        }
+        self.servers.running.fill_with(|| None);
     }
 
     /// Keeps the folder with data and logs.
     pub(crate) fn keep(&mut self) -> &Path {
         self.folder.disable_cleanup(true);
         self.folder.path()
-    }
-}
-
-impl Drop for Processes {
-    fn drop(&mut self) {
-        self.end();
     }
 }

@@ -6,10 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::sync::watch;
+use quorate_kit::relay;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -22,8 +20,6 @@ const IDLE: Duration = Duration::from_secs(2);
 pub(crate) struct Proxies {
     size: usize,
     listeners: Vec<Option<JoinHandle<()>>>,
-    /// Incremented when a proxy restarts, which ends its connections.
-    lives: Vec<watch::Sender<u64>>,
     idle_closed: Arc<AtomicU64>,
 }
 
@@ -32,7 +28,7 @@ impl Proxies {
         let mut proxies = Self {
             size,
             listeners: (0..size).map(|_| None).collect(),
-            lives: (0..size).map(|_| watch::Sender::new(0)).collect(),
+
             idle_closed: Arc::default(),
         };
         for at in 0..size {
@@ -49,8 +45,9 @@ impl Proxies {
             .bind(own.parse().expect("an address"))
             .with_context(|| format!("listen on {own}"))?;
         let listener = socket.listen(64).context("listen")?;
-        let (life, idle) = (self.lives[at].subscribe(), Arc::clone(&self.idle_closed));
-        self.listeners[at] = Some(tokio::spawn(accept(listener, at, life, idle)));
+        let idle = Arc::clone(&self.idle_closed);
+        let serve = move |peer| forward(peer, at, Arc::clone(&idle));
+        self.listeners[at] = Some(tokio::spawn(relay::accept(listener, serve)));
         Ok(())
     }
 
@@ -62,7 +59,6 @@ impl Proxies {
                 listener.abort();
                 let _ = listener.await; // it was aborted
             }
-            self.lives[at].send_modify(|life| *life += 1);
         }
         // About as long as a restarted process needs until it listens.
         sleep(Duration::from_millis(20)).await;
@@ -83,53 +79,24 @@ impl Drop for Proxies {
         for listener in self.listeners.iter().flatten() {
             listener.abort();
         }
-        for life in &self.lives {
-            life.send_modify(|life| *life += 1);
-        }
     }
 }
 
-async fn accept(
-    listener: TcpListener,
-    at: usize,
-    life: watch::Receiver<u64>,
-    idle: Arc<AtomicU64>,
-) {
-    while let Ok((stream, _)) = listener.accept().await {
-        let (mut life, idle) = (life.clone(), Arc::clone(&idle));
-        life.mark_unchanged();
-        tokio::spawn(async move {
-            let Ok(server) = TcpStream::connect((address(at), PEER_PORT)).await else {
-                return;
-            };
-            let _ = (stream.set_nodelay(true), server.set_nodelay(true)); // only slower without
-            let (from_peer, to_peer) = stream.into_split();
-            let (from_server, to_server) = server.into_split();
-            let last = Mutex::new(Instant::now());
-            let both = async {
-                tokio::join!(
-                    copy(from_peer, to_server, &last),
-                    copy(from_server, to_peer, &last)
-                )
-            };
-            tokio::select! {
-                _ = both => {}
-                () = idleness(&last) => { idle.fetch_add(1, Ordering::Relaxed); }
-                _ = life.changed() => {}
-            }
-        });
+async fn forward(mut peer: TcpStream, at: usize, idle: Arc<AtomicU64>) -> std::io::Result<()> {
+    let mut server = relay::connect(&peer, (address(at), PEER_PORT)).await?;
+    let ((from_peer, to_peer), (from_server, to_server)) = (peer.split(), server.split());
+    let last = Mutex::new(Instant::now());
+    let note_traffic =
+        || async { *last.lock().expect("no holder of this lock panics") = Instant::now() };
+    let both_ways = futures_util::future::join(
+        relay::copy(from_peer, to_server, note_traffic),
+        relay::copy(from_server, to_peer, note_traffic),
+    );
+    tokio::select! {
+        _ = both_ways => {}
+        () = idleness(&last) => { idle.fetch_add(1, Ordering::Relaxed); }
     }
-}
-
-async fn copy(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, last: &Mutex<Instant>) {
-    let mut buffer = vec![0; 64 * 1024];
-    while let Ok(count) = from.read(&mut buffer).await {
-        *last.lock().expect("no holder of this lock panics") = Instant::now();
-        if count == 0 || to.write_all(&buffer[..count]).await.is_err() {
-            break;
-        }
-    }
-    let _ = to.shutdown().await; // the other side may be gone
+    Ok(())
 }
 
 /// Returns once the connection has been idle for [`IDLE`].

@@ -1,6 +1,6 @@
 //! Runs one case on one cluster: wait for calm, inject the fault, observe, heal, repeat.
 
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
@@ -501,31 +501,21 @@ fn largest(value: &serde_json::Value, key: &str) -> Option<f64> {
 }
 
 /// Processes that use all cores.
-struct Neighbours(Vec<Child>);
+struct Neighbours {
+    _loops: Vec<quorate_kit::Process>,
+}
 
 impl Neighbours {
     fn start() -> anyhow::Result<Self> {
         let cores = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
-        let mut neighbours = Self(Vec::new());
-        for _ in 0..2 * cores {
-            let child = Command::new("sh")
-                .args(["-c", "while :; do :; done"])
-                .stdin(Stdio::null())
-                .spawn()
-                .context("start a busy neighbour")?;
-            neighbours.0.push(child);
-        }
-        Ok(neighbours)
-    }
-}
-
-impl Drop for Neighbours {
-    fn drop(&mut self) {
-        for child in &mut self.0 {
-            // It may be gone already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        let mut busy = Command::new("sh");
+        busy.args(["-c", "while :; do :; done"])
+            .stdin(Stdio::null());
+        let loops = (0..2 * cores).map(|_| quorate_kit::Process::spawn(&mut busy));
+        let _loops = loops
+            .collect::<Result<_, _>>()
+            .context("start a busy neighbour")?;
+        Ok(Self { _loops })
     }
 }
 

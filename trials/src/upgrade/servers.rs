@@ -1,13 +1,12 @@
 //! Three servers on loopback. Each keeps its data when it changes to the other release.
 
-use std::fs::File;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use rustix::process::{Pid, Signal, kill_process};
+use quorate_kit::{Layout, quorate_at};
+use rustix::process::Signal;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
@@ -27,10 +26,9 @@ const STOP_MAX: Duration = Duration::from_secs(15);
 
 pub(crate) struct Servers {
     programs: Programs,
+    processes: quorate_kit::Servers,
     folder: TempDir,
     clients: Vec<String>,
-    peers: Vec<String>,
-    running: Vec<Option<Child>>,
     releases: Vec<Release>,
     /// How often each server was started.
     starts: Vec<u32>,
@@ -43,18 +41,16 @@ pub(crate) struct Servers {
 impl Servers {
     /// Starts all servers as the released program.
     pub(crate) fn start(programs: Programs) -> anyhow::Result<Self> {
-        let addresses = free_addresses(6)?;
-        let (clients, peers) = addresses.split_at(3);
         let folder = tempfile::Builder::new()
             .prefix("quorate-upgrade-")
             .tempdir()
             .context("make a folder for the servers' data")?;
+        let layout = Layout::on_loopback(folder.path(), 3)?;
         let mut servers = Self {
             programs,
             folder,
-            clients: clients.to_vec(),
-            peers: peers.to_vec(),
-            running: vec![None, None, None],
+            clients: Vec::from_iter(layout.members.iter().map(|member| member.client.clone())),
+            processes: quorate_kit::Servers::new(layout),
             releases: vec![Release::Released; 3],
             starts: vec![0; 3],
             held_level: 1,
@@ -76,17 +72,10 @@ impl Servers {
 
     /// A command of a release, without `QUORATE_` variables of this process.
     pub(crate) fn program(&self, release: Release) -> Command {
-        let mut command = Command::new(match release {
+        quorate_at(match release {
             Release::Released => &self.programs.released,
             Release::This { .. } => &self.programs.this,
-        });
-        for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("QUORATE_")) {
-            command.env_remove(name);
-        }
-        // Ends it even if this process is killed.
-        command.args(["--die-with", &std::process::id().to_string()]);
-        command.stdin(Stdio::null());
-        command
+        })
     }
 
     /// Makes all later calls as the administrator.
@@ -126,32 +115,23 @@ impl Servers {
     }
 
     pub(crate) fn start_one(&mut self, at: usize, release: Release) -> anyhow::Result<()> {
-        assert!(self.running[at].is_none(), "server {at} runs already");
-        let members = self.peers.iter().zip(&self.clients);
-        let members: Vec<String> = (1..)
-            .zip(members)
-            .map(|(n, (peer, client))| format!("s{n}={peer}/{client}"))
-            .collect();
-        let name = format!("s{}", at + 1);
         self.starts[at] += 1;
-        let log = File::create(self.log_path(at)).context("make a server's log")?;
-        let mut command = self.program(release);
-        command.args(["server", "--name", &name]);
-        command.args(["--initial-cluster", &members.join(",")]);
-        command.args(["--client-listen", &self.clients[at]]);
-        command.args(["--peer-listen", &self.peers[at]]);
+        let (log, mut command) = (self.log_path(at), self.program(release));
+        self.processes.layout.members[at].log = log;
+        self.processes
+            .layout
+            .add_quorate_arguments(at, &mut command);
         command.args(["--snapshot-entries", SNAPSHOT_ENTRIES]);
         command.args(["--snapshot-retain", SNAPSHOT_RETAIN]);
         // Every command logs in, which must not take the processors.
         command.args(["--bcrypt-cost", "4"]);
-        command
-            .arg("--data-dir")
-            .arg(self.folder.path().join(&name));
+
         if release == (Release::This { is_held: true }) {
             command.env("QUORATE_FEATURE_LEVEL_MAX", self.held_level.to_string());
         }
-        let started = command.stdout(Stdio::null()).stderr(log).spawn();
-        self.running[at] = Some(started.context("start a server")?);
+        self.processes
+            .start(at, &mut command)
+            .context("start a server")?;
         self.releases[at] = release;
         Ok(())
     }
@@ -164,13 +144,14 @@ impl Servers {
 
     /// Stops a server with SIGTERM, and waits for its end.
     pub(crate) async fn stop(&mut self, at: usize) -> anyhow::Result<()> {
-        let child = self.running[at].as_mut().context("the server runs")?;
-        let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
-        kill_process(pid.context("a process id")?, Signal::TERM).context("stop a server")?;
+        let child = self.processes.running[at]
+            .as_mut()
+            .context("the server runs")?;
+        child.signal(Signal::TERM).context("stop a server")?;
         let begun = Instant::now();
         loop {
             if let Some(status) = child.try_wait().context("look at a server")? {
-                self.running[at] = None;
+                self.processes.running[at] = None;
                 if !status.success() {
                     bail!("server {} ended with {status}", at + 1);
                 }
@@ -186,7 +167,7 @@ impl Servers {
     /// The error message of a server that must fail to start.
     pub(crate) async fn says_last(&mut self, at: usize, wait: Duration) -> anyhow::Result<String> {
         let begun = Instant::now();
-        let child = self.running[at]
+        let child = self.processes.running[at]
             .as_mut()
             .context("the server was started")?;
         while child.try_wait().context("look at a server")?.is_none() {
@@ -195,7 +176,7 @@ impl Servers {
             }
             sleep(Duration::from_millis(10)).await;
         }
-        self.running[at] = None;
+        self.processes.running[at] = None;
         let said = std::fs::read_to_string(self.log_path(at)).context("read a server's log")?;
         let error = said.lines().find(|line| line.starts_with("error: "));
         Ok(error.unwrap_or(&said).to_owned())
@@ -260,16 +241,6 @@ impl Servers {
     }
 }
 
-impl Drop for Servers {
-    fn drop(&mut self) {
-        for mut child in self.running.iter_mut().filter_map(Option::take) {
-            // It may be gone already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
 /// The output of a command that must succeed.
 pub(super) fn output_of(command: &mut Command) -> anyhow::Result<String> {
     let output = command.output().context("start quorate")?;
@@ -280,19 +251,4 @@ pub(super) fn output_of(command: &mut Command) -> anyhow::Result<String> {
         );
     }
     Ok(String::from_utf8(output.stdout)?)
-}
-
-/// Ports below the kernel's range for outgoing connections: still free when a server restarts.
-fn free_addresses(count: usize) -> anyhow::Result<Vec<String>> {
-    let mut found = Vec::new();
-    for _ in 0..10_000 {
-        let address = format!("127.0.0.1:{}", fastrand::u16(12_000..20_000));
-        if !found.contains(&address) && TcpListener::bind(&address).is_ok() {
-            found.push(address);
-        }
-        if found.len() == count {
-            return Ok(found);
-        }
-    }
-    bail!("no {count} free ports")
 }

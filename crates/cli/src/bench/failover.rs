@@ -39,7 +39,8 @@ pub(super) async fn measure(
         let writing = write(&connections, CALM + settings.time, settings.size);
         let killing = async {
             tokio::time::sleep(CALM).await;
-            servers.kill(leader)
+            servers.kill(leader);
+            Ok(())
         };
         samples.note(tokio::try_join!(writing, killing)?.0);
         servers.restart(leader)?;

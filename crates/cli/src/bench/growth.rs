@@ -199,7 +199,7 @@ impl Started {
     /// Kills the last server, and returns how long it takes from its start until it answers.
     async fn restart(&mut self) -> anyhow::Result<Duration> {
         let last = ReplicaId(self.endpoints.len() as u64);
-        self.cluster.kill(last)?;
+        self.cluster.kill(last);
         let begin = Instant::now();
         self.cluster.start_one(last)?;
         ready(

@@ -6,7 +6,6 @@ use anyhow::Context as _;
 use quorate_server::{ConfigFile, Server};
 use serde::Serialize;
 
-use super::ports::free_ports;
 use super::server::serve;
 use crate::context::Context;
 use crate::output::{self, Format};
@@ -32,6 +31,9 @@ struct Started<'a> {
 }
 
 const SERVERS: u16 = 3;
+
+/// A server's ports for clients and for peers.
+type PortPair = (u16, u16);
 /// The servers start one after the other, so the first would warn that it cannot reach the rest.
 const LOG_FILTER: &str = "warn,quorate_server::peer::dial=error";
 
@@ -58,7 +60,7 @@ impl DevArgs {
             (None, Some(temporary)) => temporary.path(),
             (None, None) => unreachable!("made above where none was given"),
         };
-        let ports = self.ports()?;
+        let (ports, _reserved) = self.ports()?;
         let cluster: Vec<String> = ports
             .iter()
             .zip(1..)
@@ -115,10 +117,11 @@ impl DevArgs {
 
     /// The client and peer port of each server. A data directory identifies its cluster by the peer
     /// addresses, so given ports must lead to the same ones in every run.
-    fn ports(&self) -> anyhow::Result<Vec<(u16, u16)>> {
+    fn ports(&self) -> anyhow::Result<(Vec<PortPair>, Vec<quorate_kit::Port>)> {
         if self.port == 0 {
-            let free = free_ports(usize::from(SERVERS) * 2)?;
-            return Ok(free.chunks(2).map(|pair| (pair[0], pair[1])).collect());
+            let free = quorate_kit::free_ports(usize::from(SERVERS) * 2)?;
+            let pairs = free.chunks(2).map(|pair| (pair[0].number, pair[1].number));
+            return Ok((pairs.collect(), free));
         }
         let port = |offset: u16| {
             self.port
@@ -126,8 +129,7 @@ impl DevArgs {
                 .with_context(|| format!("--port {}: no room for {offset} more ports", self.port))
         };
         // Consecutive pairs, like the usual 2379 and 2380.
-        (0..SERVERS)
-            .map(|n| Ok((port(n * 10)?, port(n * 10 + 1)?)))
-            .collect()
+        let pairs = (0..SERVERS).map(|n| Ok((port(n * 10)?, port(n * 10 + 1)?)));
+        Ok((pairs.collect::<anyhow::Result<_>>()?, Vec::new()))
     }
 }

@@ -145,7 +145,7 @@ async fn kill_leader(stage: &mut Stage, reporter: &mut Reporter) -> anyhow::Resu
         survivors.push(connect(&[stage.cluster.endpoint(id)]).await?);
     }
     let fault = clock::now();
-    stage.cluster.kill(leader)?;
+    stage.cluster.kill(leader);
     let mut noticed = None;
     loop {
         for survivor in &survivors {

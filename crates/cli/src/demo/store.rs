@@ -2,7 +2,6 @@
 //! writers check that nothing is lost.
 
 mod check;
-mod link;
 mod shop;
 mod soak;
 mod stage;

@@ -87,7 +87,7 @@ impl Event {
                 Some(0)
             }
             Self::ServersDown => {
-                (0..NODES).try_for_each(|at| lab.kill_server(at))?;
+                (0..NODES).for_each(|at| lab.kill_server(at));
                 Some(60)
             }
         };

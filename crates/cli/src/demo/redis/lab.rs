@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
@@ -11,21 +11,19 @@ use quorate_agent::database::node_of;
 use quorate_agent::process;
 use quorate_agent::resp::{Frame, info_field, text_of};
 use quorate_client::{Client, ClientOptions, GroupName, NodeName};
+use quorate_kit::{Process, free_ports};
 use quorate_types::ReplicaId;
-use rustix::process::{Signal, kill_process};
+use rustix::process::Signal;
 use serde::Serialize;
 
 use super::network::{Host, Network};
 use super::witness::call;
-use crate::commands::ports::free_ports_in;
 use crate::demo::cluster::{Cluster, SERVERS};
 
 pub(super) const NODES: usize = 3;
 pub(super) const SET: &str = "demo";
 /// Quorate's TTL, and Sentinel's detection time.
 const TTL_MS: u64 = 2_000;
-/// Separate from the range of Quorate's servers, which could take the port of a stopped Redis.
-const PORTS: std::ops::Range<u64> = 7_000..12_000;
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 pub(super) struct Programs {
@@ -78,7 +76,9 @@ pub(super) struct Lab {
     pub(super) manager: Manager,
     directory: PathBuf,
     redis: PathBuf,
-    children: BTreeMap<(usize, Part), Child>,
+    children: BTreeMap<(usize, Part), Process>,
+    /// Reserved, so that nothing takes the port of a stopped Redis.
+    _ports: Vec<quorate_kit::Port>,
     /// The servers, and the endpoints at which agents reach them.
     backbone: Option<(Cluster, String)>,
     client: Option<Client>,
@@ -95,7 +95,10 @@ impl Lab {
         manager: Manager,
     ) -> anyhow::Result<Self> {
         fs::create_dir_all(directory)?;
+        let reserved = free_ports(2 * NODES)?;
+        let ports = Vec::from_iter(reserved.iter().map(|port| port.number));
         let mut lab = Self {
+            _ports: reserved,
             nodes: Vec::new(),
             network: Network::default(),
             manager,
@@ -105,7 +108,7 @@ impl Lab {
             backbone: None,
             client: None,
         };
-        for (at, ports) in free_ports_in(&PORTS, 2 * NODES)?.chunks(2).enumerate() {
+        for (at, ports) in ports.chunks(2).enumerate() {
             let mut expose = async |direct| {
                 anyhow::Ok(Port {
                     direct,
@@ -234,9 +237,8 @@ impl Lab {
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log);
-        let child = command
-            .spawn()
-            .with_context(|| format!("start {part:?} of n{at}"))?;
+        let child =
+            Process::spawn(&mut command).with_context(|| format!("start {part:?} of n{at}"))?;
         self.network.place(child.id(), Host::Node(at));
         self.children.insert((at, part), child);
         Ok(())
@@ -245,14 +247,13 @@ impl Lab {
     pub(super) fn signal(&self, at: usize, part: Part, signal: Signal) {
         if let Some(child) = self.children.get(&(at, part)) {
             // Fails if it has ended.
-            let _ = kill_process(process::pid(child.id()), signal);
+            drop(child.signal(signal));
         }
     }
 
     pub(super) fn kill(&mut self, at: usize, part: Part) {
-        if let Some(mut child) = self.children.remove(&(at, part)) {
+        if let Some(child) = self.children.remove(&(at, part)) {
             self.network.forget(child.id());
-            drop((child.kill(), child.wait()));
         }
     }
 
@@ -264,12 +265,11 @@ impl Lab {
     }
 
     /// Kills one of Quorate's servers, or a Sentinel.
-    pub(super) fn kill_server(&mut self, at: usize) -> anyhow::Result<()> {
+    pub(super) fn kill_server(&mut self, at: usize) {
         match &mut self.backbone {
-            Some((cluster, _)) => cluster.kill(ReplicaId(at as u64 + 1))?,
+            Some((cluster, _)) => cluster.kill(ReplicaId(at as u64 + 1)),
             None => self.kill(at, Part::Manager),
         }
-        Ok(())
     }
 
     /// Ends all faults.
@@ -373,13 +373,5 @@ impl Lab {
             },
         )
         .await
-    }
-}
-
-impl Drop for Lab {
-    fn drop(&mut self) {
-        for child in self.children.values_mut() {
-            drop((child.kill(), child.wait()));
-        }
     }
 }

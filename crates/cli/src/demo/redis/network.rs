@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::tcp::{ReadHalf, WriteHalf};
+use quorate_kit::relay;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OnceCell, watch};
 use tokio::task::JoinSet;
@@ -100,26 +99,13 @@ impl Link {
         drop(cut.wait_for(|it| !it.contains(&ends)).await);
     }
 
-    async fn copy(&self, mut from: ReadHalf<'_>, mut to: WriteHalf<'_>) {
-        let mut buffer = vec![0; 16 * 1024];
-        loop {
-            let length = from.read(&mut buffer).await.unwrap_or(0);
-            self.until_whole().await;
-            if length == 0 || to.write_all(&buffer[..length]).await.is_err() {
-                return;
-            }
-        }
-    }
-
     async fn relay(self, mut client: TcpStream, port: u16) -> std::io::Result<()> {
         self.until_whole().await;
-        let mut server = TcpStream::connect(("127.0.0.1", port)).await?;
-        client.set_nodelay(true)?;
-        server.set_nodelay(true)?;
+        let mut server = relay::connect(&client, ("127.0.0.1", port)).await?;
         let ((client_in, client_out), (server_in, server_out)) = (client.split(), server.split());
         tokio::select! {
-            () = self.copy(client_in, server_out) => Ok(()),
-            () = self.copy(server_in, client_out) => Ok(()),
+            () = relay::copy(client_in, server_out, || self.until_whole()) => Ok(()),
+            () = relay::copy(server_in, client_out, || self.until_whole()) => Ok(()),
         }
     }
 }
@@ -145,20 +131,16 @@ impl Network {
     pub(super) async fn expose(&mut self, to: Host, port: u16) -> std::io::Result<u16> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let (links, own) = (Arc::clone(&self.links), listener.local_addr()?.port());
-        self.relays.spawn(async move {
-            let mut connections = JoinSet::new();
-            while let Ok((client, address)) = listener.accept().await {
-                let link = Link {
-                    links: Arc::clone(&links),
-                    ports: (address.port(), own),
-                    since: Instant::now(),
-                    from: OnceCell::new(),
-                    to,
-                };
-                connections.spawn(link.relay(client, port));
-                while connections.try_join_next().is_some() {}
-            }
-        });
+        self.relays.spawn(relay::accept(listener, move |client| {
+            let link = Link {
+                links: Arc::clone(&links),
+                ports: (client.peer_addr().map_or(0, |address| address.port()), own),
+                since: Instant::now(),
+                from: OnceCell::new(),
+                to,
+            };
+            link.relay(client, port)
+        }));
         Ok(own)
     }
 

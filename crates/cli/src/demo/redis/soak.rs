@@ -73,8 +73,8 @@ impl Fault {
                 .network
                 .cut(Host::Node(at), Host::Node((at + 1) % NODES)),
             Self::CutFromServers => lab.network.cut(Host::Node(at), Host::Servers),
-            Self::KillServer => lab.kill_server(at)?,
-            Self::KillAllServers => (0..NODES).try_for_each(|at| lab.kill_server(at))?,
+            Self::KillServer => lab.kill_server(at),
+            Self::KillAllServers => (0..NODES).for_each(|at| lab.kill_server(at)),
             // Another fault may be in its way.
             Self::Switch => drop(lab.switch().await),
         }

@@ -197,7 +197,7 @@ async fn strike(
         }
         8 | 9 => {
             let leader = stage.client.status().await?.leader.unwrap_or(ReplicaId(1));
-            stage.cluster.kill(leader)?;
+            stage.cluster.kill(leader);
             stage.kill(name)?;
             sleep(absence).await;
             stage.cluster.start_one(leader)?;
@@ -205,7 +205,7 @@ async fn strike(
             "is killed with the leading server"
         }
         _ => {
-            (1..=SERVERS).try_for_each(|id| stage.cluster.kill(ReplicaId(id)))?;
+            (1..=SERVERS).for_each(|id| stage.cluster.kill(ReplicaId(id)));
             stage.kill(name)?;
             stage.restart(name)?;
             // Once for a whole minute.

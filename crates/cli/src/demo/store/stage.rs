@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 use quorate_agent::process;
 use quorate_client::api::{OperationStatus, ShardList};
 use quorate_client::{Client, ClientOptions, OperationPlan};
-use rustix::process::{Signal, kill_process};
+use quorate_kit::Process;
+use quorate_kit::relay::{Cut, Link};
+use rustix::process::Signal;
 use tokio::time::sleep;
 
-use super::link::Link;
 use crate::commands::moves::human;
 use crate::demo::cluster::Cluster;
 
@@ -22,27 +22,18 @@ pub(super) const LOOK: Duration = Duration::from_millis(50);
 
 pub(super) struct StoreNode {
     pub(super) zone: &'static str,
-    /// Its way to the servers.
+    child: Option<Process>,
+    /// Its way to the servers. Clients and other nodes still reach a node that is cut off, so only
+    /// its lease stops it.
     pub(super) link: Link,
-    child: Option<Child>,
 }
 
 /// Three servers and the store's nodes. Dropping it kills them.
 pub(super) struct Stage {
     pub(super) directory: PathBuf,
+    pub(super) nodes: BTreeMap<String, StoreNode>,
     pub(super) cluster: Cluster,
     pub(super) client: Client,
-    pub(super) nodes: BTreeMap<String, StoreNode>,
-}
-
-impl Drop for Stage {
-    fn drop(&mut self) {
-        for child in self.nodes.values_mut().filter_map(|it| it.child.as_mut()) {
-            // Fails if it has ended already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
 }
 
 impl Stage {
@@ -81,26 +72,18 @@ impl Stage {
             .with_context(|| format!("there is no node {name}"))
     }
 
-    pub(super) fn spawn(&self, name: &str) -> anyhow::Result<Child> {
-        let log = self.directory.join(format!("{name}.log"));
-        let log = std::fs::File::options()
-            .append(true)
-            .create(true)
-            .open(log)?;
-        let node = &self.nodes[name];
-        let child = process::dying_with_us()
+    pub(super) fn spawn(&self, name: &str) -> anyhow::Result<Process> {
+        let (node, mut command) = (&self.nodes[name], process::dying_with_us());
+        command
             .args(["__demo-store", name, node.zone])
             .arg(self.directory.join(name))
-            .args(["--endpoints", &node.link.endpoints.join(",")])
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log)
-            .spawn();
-        child.with_context(|| format!("start node {name}"))
+            .args(["--endpoints", &node.link.endpoints.join(",")]);
+        let log = self.directory.join(format!("{name}.log"));
+        Process::spawn_logged(&mut command, &log).with_context(|| format!("start node {name}"))
     }
 
     pub(super) async fn join(&mut self, name: &str, zone: &'static str) -> anyhow::Result<()> {
-        let link = Link::to(&self.cluster.endpoints()).await?;
+        let link = Link::to(&self.cluster.endpoints(), Cut::Silent).await?;
         let child = None;
         self.nodes
             .insert(name.to_owned(), StoreNode { zone, link, child });
@@ -115,10 +98,7 @@ impl Stage {
 
     /// Kills a node as `kill -9` does.
     pub(super) fn kill(&mut self, name: &str) -> anyhow::Result<()> {
-        if let Some(mut child) = self.node(name)?.child.take() {
-            child.kill().context("kill a node")?;
-            child.wait().context("wait for a killed node")?;
-        }
+        self.node(name)?.child = None;
         Ok(())
     }
 
@@ -128,7 +108,8 @@ impl Stage {
             .child
             .as_ref()
             .context("the node is down")?;
-        kill_process(process::pid(child.id()), signal)
+        child
+            .signal(signal)
             .with_context(|| format!("signal node {name}"))
     }
 
@@ -142,7 +123,7 @@ impl Stage {
             match node
                 .child
                 .as_mut()
-                .map(Child::try_wait)
+                .map(|child| child.try_wait())
                 .transpose()?
                 .flatten()
             {

@@ -1,0 +1,11 @@
+//! Clusters on one machine, for demos, benchmarks, tests and trials: child processes, free ports,
+//! and connections that can be cut. No server or agent uses this crate.
+
+mod ports;
+mod process;
+pub mod relay;
+mod servers;
+
+pub use ports::{Port, free_ports};
+pub use process::{Process, quorate_at, remove_variables};
+pub use servers::{Layout, Member, Servers};
