@@ -164,7 +164,7 @@ fn long_test(name: &str) -> anyhow::Result<()> {
         "--package",
         "quorate",
         "--test",
-        "it",
+        "load",
         "--",
         "--ignored",
         "--nocapture",

@@ -14,6 +14,8 @@ pub struct Member {
     pub name: String,
     /// The address for clients.
     pub client: String,
+    /// The client address that the founders are told.
+    pub client_advertised: String,
     /// The address for peers.
     pub peer: String,
     /// The address that peers dial: `peer`, or a proxy in front of it.
@@ -37,6 +39,7 @@ impl Layout {
     pub fn new(directory: &Path, addresses: impl Iterator<Item = (String, String)>) -> Self {
         let member = |(number, (client, peer)): (usize, (String, String))| Member {
             name: format!("s{number}"),
+            client_advertised: client.clone(),
             client,
             peer_advertised: peer.clone(),
             peer,
@@ -68,7 +71,8 @@ impl Layout {
     /// Makes `quorate` run a member.
     pub fn add_quorate_arguments(&self, at: usize, quorate: &mut Command) {
         let own = &self.members[at];
-        let cluster = self.list(|member| format!("{}/{}", member.peer_advertised, member.client));
+        let cluster =
+            self.list(|member| format!("{}/{}", member.peer_advertised, member.client_advertised));
         quorate
             .args(["server", "--name", &own.name, "--initial-cluster", &cluster])
             .args(["--client-listen", &own.client, "--peer-listen", &own.peer])
@@ -83,7 +87,7 @@ impl Layout {
         remove_variables(etcd, "ETCD_");
         etcd.args(["--name", &own.name, "--initial-cluster", &cluster])
             .args(["--listen-client-urls", &url(&own.client)])
-            .args(["--advertise-client-urls", &url(&own.client)])
+            .args(["--advertise-client-urls", &url(&own.client_advertised)])
             .args(["--listen-peer-urls", &url(&own.peer)])
             .args(["--initial-advertise-peer-urls", &url(&own.peer_advertised)])
             .arg("--data-dir")

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_wire::etcd::etcdserverpb::PutRequest;
 use quorate_wire::etcd::etcdserverpb::kv_client::KvClient;
@@ -14,22 +14,20 @@ use crate::support::*;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_leader_hands_over_before_it_goes() {
-    let mut cluster = Cluster::start(3).await;
+    let mut cluster = Cluster::start_with(3, |config| {
+        // Only a handover lets the leader go during this test.
+        config.shutdown_timeout = Duration::from_secs(3_600);
+    })
+    .await;
     let leader = cluster.leader().await;
     create_names(&cluster.client(leader).await, &names("a", 1)).await;
     cluster.converge().await;
     let stopping = cluster.servers[leader].take().unwrap();
-    let begun = Instant::now();
-    let reason = stopping.shutdown().await;
+    let reason = tokio::time::timeout(PATIENCE, stopping.shutdown()).await;
+    let reason = reason.expect("a successor takes over");
     assert!(reason.is_asked(), "{reason:?}");
     let after = cluster.leader().await;
     assert_ne!(after, leader);
-    println!("handed over and stopped in {:?}", begun.elapsed());
-    assert!(
-        begun.elapsed() < Duration::from_secs(4),
-        "{:?}",
-        begun.elapsed()
-    );
     create_names(&cluster.client(after).await, &names("b", 1)).await;
     cluster.restart(leader);
     cluster.leader().await;

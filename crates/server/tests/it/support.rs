@@ -1,5 +1,6 @@
 //! Helpers: a cluster of real servers, a node, and a plain HTTP client.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Mutex;
@@ -19,7 +20,7 @@ use quorate_wire::api::{
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
@@ -37,6 +38,17 @@ fn own_address() -> IpAddr {
     IpAddr::V4(Ipv4Addr::new(127, high.max(1), low, n))
 }
 
+/// Waits until few enough other tests run servers. The slot is kept until the test's thread ends.
+async fn reserve_slot() {
+    static SLOTS: Semaphore = Semaphore::const_new(4);
+    thread_local! {
+        static OWN: RefCell<Option<SemaphorePermit<'static>>> = const { RefCell::new(None) };
+    }
+    if OWN.with_borrow(Option::is_none) {
+        OWN.set(SLOTS.acquire().await.ok());
+    }
+}
+
 /// A cluster; some of its servers may be stopped.
 pub(crate) struct Cluster {
     pub configs: Vec<ServerConfig>,
@@ -51,6 +63,7 @@ impl Cluster {
 
     /// Starts servers after `change` has adapted their configurations.
     pub(crate) async fn start_with(count: usize, change: impl Fn(&mut ServerConfig)) -> Self {
+        reserve_slot().await;
         let dir = TempDir::new().unwrap();
         let address = own_address();
         let any = SocketAddr::new(address, 0);

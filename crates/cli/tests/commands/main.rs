@@ -1,0 +1,31 @@
+//! The output and exit codes of the `quorate` program, against real servers.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests are tests, too, but clippy exempts only the functions themselves"
+)]
+
+#[path = "../support/lib.rs"]
+mod support;
+
+mod access;
+mod audit;
+mod audit_evidence;
+mod configuration;
+mod draining;
+mod expect;
+mod import;
+mod kv;
+mod limits;
+mod lock_sdk;
+mod proof;
+mod released;
+mod shards;
+mod teams;
+mod text;
+mod tls;
+mod traces;
+mod usage;
+
+/// How many servers and nodes all running tests may have together.
+const PROCESSES_MAX: usize = 30;

@@ -1,0 +1,169 @@
+//! `quorate shards` and the store that hosts them.
+
+use serde_json::Value;
+
+use crate::support::{Cluster, Process, eventually};
+
+/// Nodes of the example store, which host the set `store`.
+struct Store {
+    cluster: Cluster,
+    nodes: Vec<Process>,
+}
+
+impl Store {
+    /// The first letter of a node's name is its zone.
+    fn start(names: &[&str]) -> Self {
+        let cluster = Cluster::single();
+        let create = "shards create store --count 4 --replicas 2 --spread zone --freshest 1";
+        let create: Vec<_> = create.split(' ').collect();
+        eventually("the servers know shards", || {
+            (cluster.run(&create).code == 0).then_some(())
+        });
+        let nodes = names.iter().map(|name| spawn(&cluster, name)).collect();
+        let store = Self { cluster, nodes };
+        store.until("all shards are hosted and led", |shards| {
+            shards.len() == 4 && shards.iter().all(|it| it["replicas"][1].is_object())
+        });
+        store
+    }
+
+    fn shards(&self, words: &str) -> crate::support::Said {
+        let words: Vec<_> = ["shards"].into_iter().chain(words.split(' ')).collect();
+        self.cluster.run(&words)
+    }
+
+    /// Waits until no shard waits for anything, and something else holds.
+    fn until(&self, what: &str, is_so: impl Fn(&[Value]) -> bool) {
+        eventually(what, || {
+            let list = self.shards("list store -o json");
+            let shards: Vec<Value> = serde_json::from_str(&list.out).unwrap_or_default();
+            let is_settled = shards.iter().all(|it| it["waits_for"].is_null());
+            (is_settled && is_so(&shards)).then_some(())
+        });
+    }
+}
+
+fn spawn(cluster: &Cluster, name: &str) -> Process {
+    let data = cluster.directory().join(name);
+    let data = data.to_str().unwrap();
+    Process::spawn(&mut cluster.quorate(&["__demo-store", name, &name[..1], data]))
+}
+
+fn is_on(shard: &Value, node: &str) -> bool {
+    let mut replicas = shard["replicas"].as_array().unwrap().iter();
+    replicas.any(|replica| replica["node"] == node)
+}
+
+#[test]
+fn shards_are_moved_drained_split_and_merged() {
+    let store = Store::start(&["a1", "b1", "b2"]);
+    let preview = store.shards("drain b1 --dry-run").ok();
+    assert_eq!(preview.lines().count(), 1 + 2, "{preview}");
+    assert!(
+        preview.lines().skip(1).all(|line| line.ends_with("b2")),
+        "{preview}"
+    );
+    store.shards("drain b1").ok();
+    store.until("b1 hosts nothing", |shards| {
+        !shards.iter().any(|shard| is_on(shard, "b1"))
+    });
+    store.shards("fill b1").ok();
+    store.until("b1 has its share", |shards| {
+        shards.iter().filter(|shard| is_on(shard, "b1")).count() == 2
+    });
+    store.shards("split store/0001").ok();
+    store.until("there are five", |shards| shards.len() == 5);
+    store.shards("merge store/0001").ok();
+    store.until("there are four", |shards| shards.len() == 4);
+    let shown = store.shards("show store/0001").ok();
+    assert!(shown.contains("slots      16384-32767"), "{shown}");
+    assert!(shown.contains("a1"), "{shown}");
+    store.shards("delete store --yes").ok();
+    assert!(!store.shards("list").ok().contains("store"));
+}
+
+#[test]
+fn what_cannot_be_done_with_a_shard_is_said() {
+    let mut store = Store::start(&["a1", "b1"]);
+    let refused = |words: &str, code, why: &str| store.shards(words).fails(code, why);
+    refused("move store/0001 a1 b1", 4, "node \"b1\" hosts it already");
+    refused(
+        "move store/0001 a1 c1",
+        4,
+        "node \"c1\" hosts no shards of its set",
+    );
+    refused("drain c1", 3, "c1");
+    refused("merge store/0003", 4, "store/0003");
+    refused("show store/0009", 3, "there is no shard `store/0009`");
+    refused("rebalance other", 3, "there are no shards \"other\"");
+    refused("create store --count 4", 4, "already exists");
+    refused("create other --count 0", 2, "allowed: 1 to 10000");
+    let group = store.cluster.run(&["group", "delete", "store/0001"]);
+    group.fails(4, "store/0001");
+    store.nodes[1].kill();
+    eventually("a shard says what it waits for", || {
+        let shown = store.shards("show store/0001").out;
+        shown.contains("node \"b1\" is away").then_some(())
+    });
+}
+
+#[test]
+fn shards_that_lost_all_copies_wait_until_an_operator_accepts_it() {
+    let mut store = Store::start(&["a1", "b1"]);
+    let accept = |store: &Store, words: &[&str]| {
+        store
+            .cluster
+            .run(&[&["accept-loss", "store"], words].concat())
+    };
+    accept(&store, &["--yes"]).fails(4, "is blocked");
+    store.nodes.iter_mut().for_each(Process::kill);
+    for name in ["a1", "b1"] {
+        std::fs::remove_dir_all(store.cluster.directory().join(name)).unwrap();
+        store.nodes.push(spawn(&store.cluster, name));
+    }
+    eventually("all shards say why they are blocked", || {
+        let shown = accept(&store, &[]).ok();
+        (shown.matches("a wiped or restarted copy on").count() == 4 && !shown.contains("no answer"))
+            .then_some(())
+    });
+    let why = store.cluster.run(&["why", "store/0001"]).ok();
+    assert!(why.contains("quorate accept-loss store/0001"), "{why}");
+    let status = store.cluster.run(&["status"]).out;
+    assert!(status.contains("4 shards are without a leader"), "{status}");
+    eventually("the loss is accepted for all", || {
+        accept(&store, &["--yes"]);
+        accept(&store, &[])
+            .ok()
+            .contains("no group is blocked")
+            .then_some(())
+    });
+    store.until("all shards are led again", |shards| shards.len() == 4);
+}
+
+#[test]
+fn nodes_that_are_pointed_at_another_cluster_delete_nothing() {
+    let mut old = Store::start(&["a1", "b1"]);
+    old.nodes.iter_mut().for_each(Process::kill);
+    let files = |directory: &std::path::Path| {
+        let files = std::fs::read_dir(directory)
+            .unwrap()
+            .map(|it| it.unwrap().path());
+        let logs = files.filter(|it| it.extension().is_some_and(|it| it == "log"));
+        logs.map(|it| (std::fs::read(&it).unwrap(), it))
+            .collect::<Vec<_>>()
+    };
+    let disk = old.cluster.directory().join("a1");
+    let before = files(&disk);
+    let mut new = Store::start(&["a2", "b1"]);
+    let words = ["__demo-store", "a1", "a", disk.to_str().unwrap()];
+    new.nodes
+        .push(Process::spawn(&mut new.cluster.quorate(&words)));
+    new.until("a1 has its share", |shards| {
+        shards.iter().filter(|it| is_on(it, "a1")).count() == 2
+    });
+    new.shards("delete store --yes").ok();
+    eventually("only the other cluster's logs are left", || {
+        (files(&disk).len() == 4).then_some(())
+    });
+    assert!(before.iter().all(|file| files(&disk).contains(file)));
+}

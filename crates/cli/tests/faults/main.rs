@@ -1,0 +1,38 @@
+//! Real servers, nodes, agents and databases that are killed, frozen, cut off or damaged.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests are tests, too, but clippy exempts only the functions themselves"
+)]
+
+#[path = "../support/lib.rs"]
+mod support;
+
+mod advise;
+mod agent;
+mod audit;
+mod audit_damage;
+mod contend;
+mod crashes;
+mod deposing;
+mod disk;
+mod divergence;
+mod example;
+mod hosts;
+mod kv_leases;
+mod kv_truth;
+mod kv_watch;
+mod lock;
+mod members;
+mod nodes;
+mod op;
+mod recover;
+mod redis;
+mod redis_access;
+mod redis_exec;
+mod shard_hosts;
+mod silence;
+mod snapshots;
+
+/// How many servers, nodes, agents and databases all running tests may have together.
+const PROCESSES_MAX: usize = 45;

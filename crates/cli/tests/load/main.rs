@@ -1,0 +1,22 @@
+//! Floods, benchmarks, soaks and demos. They need the processors for themselves, so
+//! `cargo test --workspace` leaves them out: run `cargo test --workspace --test load`.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests are tests, too, but clippy exempts only the functions themselves"
+)]
+
+#[path = "../support/lib.rs"]
+mod support;
+
+mod bench;
+mod demo;
+mod many_groups;
+mod memory;
+mod op_redis;
+mod overload;
+mod queues;
+mod redis_demo;
+
+/// One test runs at a time.
+const PROCESSES_MAX: usize = 1;
