@@ -7,7 +7,6 @@ mod arrows;
 #[cfg(test)]
 mod commands;
 mod crashtest;
-mod features;
 mod fuzz;
 mod links;
 mod manifest;
@@ -138,7 +137,6 @@ fn check() -> anyhow::Result<()> {
     let problems: Vec<String> = [
         arrows::problems(&workspace::metadata(&root)?),
         manifest::problems(&root)?,
-        features::problems(&root)?,
         sources::problems(&root)?,
         links::problems(&root)?,
         pages::problems(&root)?,

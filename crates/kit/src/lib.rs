@@ -1,5 +1,5 @@
 //! Clusters on one machine, for demos, benchmarks, tests and trials: child processes, free ports,
-//! and connections that can be cut. No server or agent uses this crate.
+//! and connections that can be cut. Servers and agents do not use this crate.
 
 mod ports;
 mod process;
