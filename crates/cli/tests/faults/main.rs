@@ -19,7 +19,6 @@ mod disk;
 mod divergence;
 mod example;
 mod hosts;
-mod kv_leases;
 mod kv_truth;
 mod kv_watch;
 mod lock;

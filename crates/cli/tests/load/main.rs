@@ -1,5 +1,5 @@
-//! Floods, benchmarks, soaks and demos. They need the processors for themselves, so
-//! `cargo test --workspace` leaves them out: run `cargo test --workspace --test load`.
+//! Floods, benchmarks, soaks, demos and tight deadlines. They need the processors for themselves,
+//! so `cargo test --workspace` leaves them out: run `cargo test --workspace --test load`.
 
 #![expect(
     clippy::unwrap_used,
@@ -11,6 +11,7 @@ mod support;
 
 mod bench;
 mod demo;
+mod kv_leases;
 mod many_groups;
 mod memory;
 mod op_redis;
