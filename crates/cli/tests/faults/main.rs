@@ -28,7 +28,6 @@ mod op;
 mod recover;
 mod redis;
 mod redis_access;
-mod redis_exec;
 mod shard_hosts;
 mod silence;
 mod snapshots;

@@ -18,6 +18,7 @@ mod op_redis;
 mod overload;
 mod queues;
 mod redis_demo;
+mod redis_exec;
 
 /// One test runs at a time.
 const PROCESSES_MAX: usize = 1;
