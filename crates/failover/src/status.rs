@@ -145,6 +145,11 @@ impl Status {
         Some(end.offset.saturating_sub(at.offset))
     }
 
+    /// Whether its database gets a primary's writes.
+    pub(crate) fn is_linked(&self) -> bool {
+        self.role.as_ref().is_some_and(Role::is_linked)
+    }
+
     /// Whether its copy is a member, and knows its position.
     pub(crate) fn has_vote(&self, set: &ReplicaSet) -> bool {
         let member = set.member_on(&self.node);

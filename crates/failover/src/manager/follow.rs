@@ -1,30 +1,21 @@
-//! A replica's part: promises, polls, and whom to follow.
+//! A replica's rules: promises, polls, and whom to follow.
 
 use std::time::Duration;
 
 use quorate_types::{DataPosition, FencingToken, PollAnswer, ReplicaReport, TenureId, Time};
 
-use super::{Manager, Output, Peer, Settings};
-use crate::driver::{Observation, Order, Outage, Role, Tail};
-use crate::status::{Promise, Question, Serving, Status};
+use super::session::{Poll, PollPhase};
+use super::{Manager, Output, Settings};
+use crate::driver::{Observation, Order, Role, Tail};
+use crate::status::{Promise, Question, Status};
 
 /// How long a copy of an unknown history waits for a peer to explain it, before it gives up its
 /// vote.
 const LINEAGE_TIMEOUT: Duration = Duration::from_millis(500);
-/// A node that has not heard from the servers for this long is not expected to answer a poll.
-const CONTACT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a replica waits for the answer of a former primary that has more data.
 pub(super) const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a lagging replica delays its poll answer, so that fresher ones answer first.
 const ANSWER_TIME: Duration = Duration::from_millis(150);
-
-#[derive(Debug)]
-pub(super) struct Poll {
-    tenure: TenureId,
-    token: FencingToken,
-    /// When the promise was over, so that the database could be parked.
-    free_at: Option<Time>,
-}
 
 impl Manager {
     /// The servers ask for this copy's position.
@@ -32,21 +23,15 @@ impl Manager {
         if token < self.stored.fence || token <= self.stored.led {
             return;
         }
-        self.on_contact(now);
-        self.hosting.polled = token;
-        self.stop_leading(now);
+        self.stop_leading(now, None);
         self.stored.is_managed = true;
-        self.hosting.poll = Some(Poll {
-            tenure,
-            token,
-            free_at: None,
-        });
+        self.session.begin_poll(now, tenure, token);
     }
 
     /// A peer or an operator asks for the status. Call [`step`](Self::step) before answering.
     pub fn on_question(&mut self, now: Time, question: Question) -> Status {
         if question.has_news {
-            self.gossip.asked_at = None;
+            self.peers.ask_soon();
         }
         let token = question.token;
         let may_promise = token > FencingToken::ZERO && token == self.stored.fence;
@@ -64,66 +49,49 @@ impl Manager {
 
     /// A peer has answered a question that was sent at `asked_at`.
     pub fn on_answer(&mut self, asked_at: Time, status: Status) {
-        if self.stored.shard.is_some_and(|it| status.shard != Some(it)) {
+        if self.stored.shard.is_some() && status.shard != self.stored.shard {
             return;
         }
         if self.stored.shard.is_some() {
             self.stored.learn(&status.lineages);
             if let Some(serving) = &status.serving {
                 self.raise_fence(serving.token);
-                self.hosting.poll.take_if(|it| it.token <= serving.token);
+                self.session.end_poll(serving.token);
             }
-            if (self.stored.promise).is_some_and(|it| it.token <= status.stopped) {
+            if (self.stored.promise).is_some_and(|promise| promise.token <= status.stopped) {
                 self.promised_until = Time::ZERO;
             }
-            if let Some(lead) = &mut self.lead {
+            if let Some(lead) = self.tenure.lead_mut() {
                 lead.note_promise(asked_at, &status);
             }
         }
-        let node = status.node.clone();
-        self.peers.insert(node, Peer { status, asked_at });
-    }
-
-    pub(super) fn is_fresh(&self, now: Time, peer: &Peer) -> bool {
-        now < peer.asked_at + self.settings.ttl
-    }
-
-    /// The peer that serves under the newest token.
-    pub(super) fn leader(&self, now: Time) -> Option<(&Peer, &Serving)> {
-        let fresh = self.peers.values().filter(|it| self.is_fresh(now, it));
-        let serving = fresh.filter_map(|it| Some((it, it.status.serving.as_ref()?)));
-        let newest = serving.max_by_key(|(_, it)| it.token);
-        newest.filter(|(_, it)| it.token >= self.stored.fence)
+        self.peers.insert(asked_at, status);
     }
 
     /// The writes that the database would lose by following the leader.
     pub(super) fn unsaved_tail(&self, now: Time) -> Option<Tail> {
-        self.tail_of(&self.database.seen.as_ref()?.it, self.leader(now)?.1.token)
+        self.tail_of(self.database.last()?, self.leader(now)?.1.token)
     }
 
     /// Whether a restart would lose diverged writes. That stays so while the leader changes, and
     /// while the database refuses to save them.
     pub(super) fn has_unsaved_tail(&self) -> bool {
-        let seen = match &self.database.outage {
-            Some(Outage::Stopped(_)) => None,
-            Some(Outage::Refusing { seen, .. }) => Some(&**seen),
-            _ => self.database.seen.as_ref().map(|it| &it.it),
-        };
-        seen.is_some_and(|it| self.tail_of(it, self.database.leader_seen).is_some())
+        let seen = self.database.last_alive();
+        seen.is_some_and(|seen| self.tail_of(seen, self.leader_seen).is_some())
     }
 
     fn tail_of(&self, seen: &Observation, leader: FencingToken) -> Option<Tail> {
         // Its position may not show yet that it has resynced.
-        let has_resynced = seen.role.is_linked() && self.database.followed == leader;
+        let has_resynced = seen.role.is_linked() && self.database.followed() == leader;
         (self.stored.unsaved_tail(&seen.log, leader)).filter(|_| !has_resynced)
     }
 
     pub(super) fn follower_order(&self, now: Time) -> Order {
-        let Some(seen) = &self.database.seen else {
+        let Some(seen) = self.database.last() else {
             return Order::Observe;
         };
-        let is_polled = (self.hosting.poll.as_ref()).is_some_and(|it| it.free_at.is_some());
-        if self.stopping.is_some() || is_polled {
+        let phase = self.session.poll().map(|poll| poll.phase);
+        if self.tenure.is_stopping() || matches!(phase, Some(PollPhase::Parking { .. })) {
             return Order::Park;
         }
         if !self.stored.is_managed {
@@ -131,33 +99,34 @@ impl Manager {
         }
         let Some((leader, serving)) = self.leader(now) else {
             // It stays with its primary: that may be writable by promises.
-            return match seen.it.role.may_take_writes() || self.has_lost_primary(now, &seen.it.role)
-            {
-                true => Order::Park,
-                false => Order::Observe,
+            let must_park = seen.role.may_take_writes() || self.has_lost_primary(now, &seen.role);
+            return if must_park {
+                Order::Park
+            } else {
+                Order::Observe
             };
         };
         if let Some(tail) = self.unsaved_tail(now) {
-            return match seen.it.role {
+            return match seen.role {
                 Role::Parked => Order::Save(tail),
                 _ => Order::Park,
             };
         }
-        let has_joined = self.position(now).map(|it| it.token) == Some(serving.token);
+        let has_joined = self.position(now).map(|at| at.token) == Some(serving.token);
         // A server that has restarted is parked by its module, not by an operator.
-        let may_be_by_hand = match seen.it.role {
+        let may_be_by_hand = match seen.role {
             Role::Following { .. } => true,
             Role::Parked => self.sync.has_synced(),
             _ => false,
         };
         let Settings { node, port, .. } = &self.settings;
-        let is_admitted =
-            serving.admitted.contains(node) && serving.ports.get(node).is_none_or(|it| it == port);
+        let is_admitted = serving.admitted.contains(node)
+            && serving.ports.get(node).is_none_or(|known| known == port);
         match leader.status.address.clone() {
             _ if !is_admitted => Order::Park,
-            _ if self.wishes.is_paused && has_joined && may_be_by_hand => Order::Observe,
+            _ if self.options.is_paused && has_joined && may_be_by_hand => Order::Observe,
             // Its last position is known only once it no longer gets the old tenure's writes.
-            Some(address) if seen.it.role.may_get_writes_besides(&address) => Order::Park,
+            Some(address) if seen.role.may_get_writes_besides(&address) => Order::Park,
             Some(address) => Order::Follow {
                 token: serving.token,
                 address,
@@ -169,101 +138,98 @@ impl Manager {
     /// Whether the server that this one follows may have become a replica. A full sync through it
     /// would wipe this copy's tail before that is saved.
     fn has_lost_primary(&self, now: Time, role: &Role) -> bool {
-        let own = self
-            .position(now)
-            .unwrap_or_default()
-            .token
-            .max(self.database.followed);
+        let joined = self.position(now).unwrap_or_default().token;
+        let own = joined.max(self.database.followed());
         matches!(role, Role::Following { .. })
             && now >= self.promised_until
-            && !self.wishes.is_paused
-            && (self.is_cut_off(now) || self.stored.fence > own)
+            && !self.options.is_paused
+            && (self.session.is_cut_off(now) || self.stored.fence > own)
     }
 
-    pub(super) fn is_cut_off(&self, now: Time) -> bool {
-        now >= self.hosting.contact_at + 2 * CONTACT_TIMEOUT
-    }
-
+    /// The token of the poll that this node could answer, or zero.
     pub(super) fn polled(&self, now: Time) -> FencingToken {
         // Electing a copy that lags would lose writes that a working primary still has.
         let lags = self.leader(now).is_some() && self.is_behind(now);
-        match now < self.hosting.contact_at + CONTACT_TIMEOUT && !lags {
-            true => self.hosting.polled,
-            false => FencingToken::ZERO,
+        if lags {
+            FencingToken::ZERO
+        } else {
+            self.session.polled(now)
         }
     }
 
     /// Whether enough members are ready to elect a tenure's successor. Stopping a working primary
     /// any sooner would leave the set without one.
     pub(super) fn can_replace(&self, now: Time, token: FencingToken) -> bool {
-        let Some(set) = self.hosting.assignment.as_ref().map(|it| &it.set) else {
+        let Some(set) = self.session.set() else {
             return false;
         };
-        let is_ready = |Peer { status, .. }: &&Peer| status.polled > token && status.has_vote(set);
-        let peers = self.peers.values().filter(|it| self.is_fresh(now, it));
+        let is_ready = |peer: &&Status| peer.polled > token && peer.has_vote(set);
+        let peers = self.peers.fresh(now);
         let own = self.polled(now) > token && self.position(now).is_some() && self.is_member();
         peers.filter(is_ready).count() + usize::from(own) >= set.answers_needed().max(1)
     }
 
     /// The first answers that suffice decide a poll, so copies with more data should give them.
     fn answer_delay(&self, now: Time, own: DataPosition) -> Duration {
-        let needs_all_replicas =
-            (self.hosting.assignment.as_ref()).is_none_or(|it| it.set.acks <= 1);
-        let delay = |peer: &Peer| match peer.status.position > Some(own) && self.is_fresh(now, peer)
-        {
-            true if peer.status.is_rejoining => REJOIN_TIMEOUT,
-            true if !needs_all_replicas => ANSWER_TIME,
-            _ => Duration::ZERO,
+        let needs_all_replicas = self.session.set().is_none_or(|set| set.acks <= 1);
+        let ahead = || {
+            self.peers
+                .fresh(now)
+                .filter(|peer| peer.position > Some(own))
         };
-        self.peers.values().map(delay).max().unwrap_or_default()
+        if ahead().any(|peer| peer.is_rejoining) {
+            REJOIN_TIMEOUT
+        } else if !needs_all_replicas && ahead().next().is_some() {
+            ANSWER_TIME
+        } else {
+            Duration::ZERO
+        }
     }
 
-    pub(super) fn answer_poll(&mut self, now: Time) {
-        let leader = self
-            .hosting
-            .assignment
-            .as_ref()
-            .and_then(|it| it.leader.as_ref());
-        let decided = leader.map_or(FencingToken::ZERO, |it| it.token);
-        self.hosting.poll.take_if(|it| it.token <= decided);
-        let backs_primary = now < self.promised_until
-            && (self.leader(now)).is_some_and(|(_, it)| !self.can_replace(now, it.token));
-        let Some(poll) = self.hosting.poll.as_mut().filter(|_| !backs_primary) else {
+    /// Waits out this node's promise, then has the database parked, then answers.
+    pub(super) fn step_poll(&mut self, now: Time) {
+        let decided = self.session.leader().map(|leader| leader.token);
+        self.session.end_poll(decided.unwrap_or_default());
+        let Some(&Poll { token, phase, .. }) = self.session.poll() else {
             return;
         };
-        // No promise is given from here on.
-        self.stored.fence = self.stored.fence.max(poll.token);
-        if now < self.promised_until {
-            poll.free_at = None;
+        let is_promised = now < self.promised_until;
+        let primary = self.leader(now).map(|(_, serving)| serving.token);
+        if is_promised && primary.is_some_and(|primary| !self.can_replace(now, primary)) {
             return;
         }
-        let free_at = *poll.free_at.get_or_insert(now);
-        // An earlier order to follow may still have been under way.
-        let is_parked = |seen: &&super::Seen| {
-            let last = self.database.order.as_ref().map(|(order, _)| order);
-            seen.it.role == Role::Parked && seen.ordered_at >= free_at && last == Some(&Order::Park)
+        // No promise is given from here on.
+        self.raise_fence(token);
+        let since = match phase {
+            _ if is_promised => return self.session.set_poll_phase(PollPhase::Waiting),
+            PollPhase::Waiting => now,
+            PollPhase::Parking { since } => since,
         };
-        let Some(seen) = self.current(now).filter(is_parked) else {
+        self.session.set_poll_phase(PollPhase::Parking { since });
+        self.answer_poll(now, token, since);
+    }
+
+    /// Answers once the database is parked. No promise has bound this node since `free_at`.
+    fn answer_poll(&mut self, now: Time, token: FencingToken, free_at: Time) {
+        let Some(seen) = self.database.parked_since(now, free_at) else {
             return;
         };
-        let Some(position) = self.stored.position(&seen.it.log) else {
+        let Some(position) = self.stored.position(&seen.log) else {
             if now >= free_at + LINEAGE_TIMEOUT {
-                let (seen, id) = (seen.it.clone(), self.new_data_id(now));
-                self.stored.replace_copy(&seen, id);
-                self.hosting.report_at = now;
+                self.stored.replace_copy(seen, self.new_data_id(now));
+                self.session.report_soon(now);
             }
             return;
         };
         let data = self.stored.data().expect("the database was observed");
         // The servers take an answer only for the copy that stands.
-        if self.hosting.assignment.as_ref().and_then(|it| it.standing) != Some(data) {
+        let assignment = self.session.assignment();
+        let stands = assignment.is_some_and(|assignment| assignment.standing == Some(data));
+        if !stands || now < free_at + self.answer_delay(now, position) {
             return;
         }
-        if now < free_at + self.answer_delay(now, position) {
-            return;
-        }
-        let tenure = self.hosting.poll.take().expect("it was found above").tenure;
-        self.stored.promise = None;
+        let tenure = self.session.end_poll(token).expect("it is open").tenure;
+        (self.stored.promise, self.promised_until) = (None, Time::ZERO);
         let mut answer = PollAnswer::of_copy(data, position, self.stored.confirmed);
         answer.detects_loss = true;
         let report = ReplicaReport::Answer { tenure, answer };

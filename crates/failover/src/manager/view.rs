@@ -1,65 +1,56 @@
 //! What a manager shows to peers, clients and operators.
 
-use quorate_types::{DataPosition, NodeHealth, NodeName, Time};
+use quorate_types::{DataPosition, NodeName, ReplicaSet, Time};
 
-use super::{Manager, Peer};
-use crate::driver::{Log, Outage, Role};
+use super::Manager;
+use crate::driver::{Log, Role};
 use crate::status::{NOT_IN_SYNC, Status, View};
 
 impl Manager {
     pub(super) fn status(&self, now: Time) -> Status {
-        let last = self.database.seen.as_ref().map(|it| &it.it);
+        let last = self.database.last();
+        let is_down = self.database.is_down(now);
         Status {
             node: self.settings.node.clone(),
             shard: self.stored.shard,
             data: self.stored.data(),
-            address: last.map(|it| it.address.clone()),
+            address: last.map(|seen| seen.address.clone()),
             server_id: self.server_id().cloned(),
-            role: last
-                .filter(|_| !self.is_down(now))
-                .map(|it| it.role.clone()),
+            role: last.filter(|_| !is_down).map(|seen| seen.role.clone()),
             position: self.position(now),
             serving: self.serving(now),
             stopped: self.stopped,
             polled: self.polled(now),
             is_rejoining: now < self.rejoins_until,
-            is_cut_off: self.is_cut_off(now),
-            is_hung: self.is_down(now) && !self.database.is_dead(),
-            is_hidden: last.is_some_and(|it| it.is_hidden),
+            is_cut_off: self.session.is_cut_off(now),
+            is_hung: is_down && !self.database.is_dead(),
+            is_hidden: last.is_some_and(|seen| seen.is_hidden),
             lineages: self.stored.lineages.clone(),
             promise: None,
-            priority: last.map_or(0, |it| it.priority),
-            attached: last.map_or(0, |it| it.attached),
-            has_fence: last.is_some_and(|it| it.has_fence),
+            priority: last.map_or(0, |seen| seen.priority),
+            attached: last.map_or(0, |seen| seen.attached),
+            has_fence: last.is_some_and(|seen| seen.has_fence),
             problem: self.problem(now),
         }
     }
 
     /// Identifies the database's process. Another driver's `run` need not be unique.
     fn server_id(&self) -> Option<&String> {
-        let seen = &self.database.seen.as_ref()?.it;
+        let seen = self.database.last()?;
         matches!(seen.log, Log::History { .. }).then_some(&seen.run)
     }
 
     /// Another agent that manages the same process.
     fn twin(&self, now: Time) -> Option<&NodeName> {
         let id = self.server_id()?;
-        let mut fresh = self.peers.values().filter(|it| self.is_fresh(now, it));
-        let twin = fresh.find(|it| it.status.server_id.as_ref() == Some(id))?;
-        Some(&twin.status.node)
+        let mut peers = self.peers.fresh(now);
+        Some(&peers.find(|peer| peer.server_id.as_ref() == Some(id))?.node)
     }
 
     /// Why this node cannot stand in for another.
     pub(super) fn problem(&self, now: Time) -> Option<String> {
-        let seen = match (&self.database.seen, &self.database.outage) {
-            (Some(seen), None) if !self.is_down(now) => &seen.it,
-            (_, Some(Outage::Stopped(why))) => return Some(why.clone()),
-            (_, Some(Outage::Unknown(why) | Outage::Refusing { why, .. }))
-                if why != NodeHealth::DATABASE_SILENT =>
-            {
-                return Some(format!("{}{why}", NodeHealth::DATABASE_FAILS));
-            }
-            _ => return Some(NodeHealth::DATABASE_SILENT.into()),
+        let Some(seen) = self.database.current(now) else {
+            return Some(self.database.failure());
         };
         if let Some(twin) = self.twin(now) {
             return Some(format!(
@@ -68,7 +59,7 @@ impl Manager {
         }
         let problem = match self.reason_to_abstain(seen) {
             Some(reason) if !self.stored.is_managed => reason,
-            _ if self.hosting.assignment.is_none() => "the servers have given it no replica",
+            _ if self.session.assignment().is_none() => "the servers have given it no replica",
             _ if self.unsaved_tail(now).is_some() => "its diverged writes are not saved yet",
             _ if !self.is_member() => "it is not a member of the replica set",
             _ if self.is_behind(now) => NOT_IN_SYNC,
@@ -84,79 +75,64 @@ impl Manager {
                 peer.asked_at + self.settings.ttl,
             ));
         }
-        let seen = self.database.seen.as_ref()?;
-        if self.serving(now).is_some() {
-            return Some((seen.it.address.clone(), self.safe_until()));
+        if let (Some(lead), Some(_)) = (self.tenure.lead(), self.serving(now)) {
+            let address = self.database.last()?.address.clone();
+            return Some((address, lead.safe_until(&self.session)));
         }
         // Until Quorate manages the set, name the primary that Redis itself replicates from.
-        let has_no_members =
-            (self.hosting.assignment.as_ref()).is_some_and(|it| it.set.members.is_empty());
-        let is_taken_over = self.stored.is_managed || !(self.wishes.is_unfounded || has_no_members);
-        let address = match &self.current(now).filter(|_| !is_taken_over)?.it.role {
-            Role::Primary if seen.it.attached > 0 => &seen.it.address,
+        let has_no_members = self.session.set().is_some_and(|set| set.members.is_empty());
+        let is_taken_over =
+            self.stored.is_managed || !(self.options.is_unfounded || has_no_members);
+        let seen = self.database.current(now).filter(|_| !is_taken_over)?;
+        let address = match &seen.role {
+            Role::Primary if seen.attached > 0 => &seen.address,
             Role::Following { address, is_linked } if *is_linked => address,
             _ => return None,
         };
-        Some((address.clone(), seen.at + self.settings.ttl))
-    }
-
-    fn replicated(&self, peers: &[Status], own: &Status) -> Option<DataPosition> {
-        let set = &self.hosting.assignment.as_ref()?.set;
-        let members = peers.iter().chain([own]).filter(|it| it.has_vote(set));
-        let mut positions: Vec<_> = members.filter_map(|it| it.position).collect();
-        positions.sort_unstable();
-        let newest = positions.last()?.token;
-        positions
-            .into_iter()
-            .rev()
-            .nth(set.acks as usize)
-            .filter(|it| it.token == newest)
+        Some((address.clone(), self.database.silent_at()?))
     }
 
     /// Until W members have joined the primary, a poll can still elect a copy with another history.
-    fn final_history(&self, peers: &[Status], own: &Status) -> Option<(Vec<DataPosition>, u32)> {
-        let (set, all) = (&self.hosting.assignment.as_ref()?.set, || {
-            peers.iter().chain([own])
-        });
-        let end = all()
-            .filter(|it| it.serving.is_some())
-            .filter_map(|it| it.position)
-            .max()?;
-        let has_joined =
-            |it: &&Status| it.has_vote(set) && it.position.is_some_and(|at| at.token == end.token);
-        let is_final = all().filter(has_joined).count() > set.acks as usize;
-        is_final.then(|| (self.stored.history(end), set.acks))
+    fn final_history(&self, all: &[&Status]) -> Option<(Vec<DataPosition>, u32)> {
+        let set = self.session.set()?;
+        let primaries = all.iter().filter(|node| node.serving.is_some());
+        let end = primaries.filter_map(|node| node.position).max()?;
+        let joined = member_positions(set, all).filter(|at| at.token == end.token);
+        (joined.count() > set.acks as usize).then(|| (self.stored.history(end), set.acks))
     }
 
     /// The replica set as this agent sees it.
     #[must_use]
     pub fn view(&self, now: Time) -> View {
-        let shown = |peer: &Peer| {
-            let mut status = peer.status.clone();
-            if !self.is_fresh(now, peer) {
-                (status.role, status.position, status.serving) = (None, None, None);
-                status.is_hung = false;
-            }
-            status
-        };
-        let (own, peers) = (self.status(now), self.peers.values().map(shown));
-        let peers: Vec<_> = peers.collect();
-        let set = self.hosting.assignment.as_ref().map(|it| &it.set);
-        let can_answer = |status: &&Status| {
-            set.is_some_and(|it| status.has_vote(it))
-                && status.serving.is_none()
-                && !status.is_cut_off
+        let (own, peers) = (self.status(now), self.peers.statuses(now));
+        let all: Vec<_> = peers.iter().chain([&own]).collect();
+        let set = self.session.set();
+        let can_answer = |node: &Status| {
+            set.is_some_and(|set| node.has_vote(set)) && node.serving.is_none() && !node.is_cut_off
         };
         View {
-            replicated: self.replicated(&peers, &own),
-            final_history: self.final_history(&peers, &own),
+            replicated: set.and_then(|set| replicated(set, &all)),
+            final_history: self.final_history(&all),
             has_unsaved_tail: self.has_unsaved_tail(),
-            checked_at: self.database.checked_at,
-            answers_available: peers.iter().chain([&own]).filter(can_answer).count(),
-            answers_needed: set.map(|it| it.answers_needed()),
+            checked_at: self.database.checked_at(),
+            answers_available: all.iter().filter(|node| can_answer(node)).count(),
+            answers_needed: set.map(ReplicaSet::answers_needed),
             primary: self.primary(now),
             own,
             peers,
         }
     }
+}
+
+fn member_positions(set: &ReplicaSet, all: &[&Status]) -> impl Iterator<Item = DataPosition> {
+    let members = all.iter().filter(|node| node.has_vote(set));
+    members.filter_map(|node| node.position)
+}
+
+/// The position that W + 1 members have reached in the newest tenure.
+fn replicated(set: &ReplicaSet, all: &[&Status]) -> Option<DataPosition> {
+    let mut positions: Vec<_> = member_positions(set, all).collect();
+    positions.sort_unstable_by(|a, b| b.cmp(a));
+    let reached = *positions.get(set.acks as usize)?;
+    (reached.token == positions[0].token).then_some(reached)
 }

@@ -1,0 +1,206 @@
+//! The driver's orders, and what their results say about the database.
+
+use std::mem::discriminant;
+use std::time::Duration;
+
+use quorate_types::{DataId, FencingToken, NodeHealth, Time};
+
+use crate::driver::{Observation, Order, Outage, Role};
+use crate::stored::Stored;
+
+#[derive(Debug, Default)]
+pub(super) struct Database {
+    /// How long the database may be silent.
+    ttl: Duration,
+    driver: Driver,
+    /// The last tenure that the database was told to follow.
+    followed: FencingToken,
+    seen: Option<Seen>,
+    /// Whether this process has run `Stored::check_age`.
+    is_age_checked: bool,
+    /// Why the last finished order failed.
+    outage: Option<Outage>,
+    /// When the last finished order was given.
+    checked_at: Time,
+}
+
+/// The driver's state, with its last order and when that was given.
+#[derive(Debug, Default)]
+enum Driver {
+    #[default]
+    Unused,
+    Busy(Order, Time),
+    Idle(Order, Time),
+}
+
+/// The result of the last order that succeeded.
+#[derive(Debug)]
+struct Seen {
+    observation: Observation,
+    ordered_at: Time,
+    answered_at: Time,
+}
+
+impl Database {
+    pub(super) fn new(ttl: Duration) -> Self {
+        Self {
+            ttl,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        matches!(self.driver, Driver::Busy(..))
+    }
+
+    /// When an idle driver gets its next order at the latest.
+    pub(super) fn next_order_at(&self, interval: Duration) -> Option<Time> {
+        match self.driver {
+            Driver::Idle(_, at) => Some(at + interval),
+            Driver::Unused | Driver::Busy(..) => None,
+        }
+    }
+
+    /// Another kind of order is due at once, unless it only observes.
+    pub(super) fn is_due(&self, now: Time, order: &Order, interval: Duration) -> bool {
+        let Driver::Idle(last, at) = &self.driver else {
+            return !self.is_busy();
+        };
+        let is_new = discriminant(last) != discriminant(order) && *order != Order::Observe;
+        is_new || now >= *at + interval
+    }
+
+    pub(super) fn begin_order(&mut self, now: Time, order: Order, stored: &mut Stored) {
+        assert!(!self.is_busy(), "the driver takes one order at a time");
+        match order {
+            Order::Follow { token, .. } => {
+                self.followed = token;
+                stored.begin_following(token);
+            }
+            Order::Save(_) => stored.begin_saving(&self.last().expect("its tail was found").log),
+            _ => {}
+        }
+        self.driver = Driver::Busy(order, now);
+    }
+
+    pub(super) fn end_order(
+        &mut self,
+        now: Time,
+        result: Result<Observation, Outage>,
+        stored: &mut Stored,
+    ) {
+        let (Driver::Busy(order, ordered_at) | Driver::Idle(order, ordered_at)) =
+            std::mem::take(&mut self.driver)
+        else {
+            panic!("the driver has a result without an order");
+        };
+        match result {
+            Ok(mut observation) => {
+                stored.resolve_alias(&mut observation);
+                if let (Order::Save(tail), true) = (&order, observation.is_tail_saved) {
+                    stored.note_saved(tail.range);
+                }
+                self.outage = None;
+                self.seen = Some(Seen {
+                    observation,
+                    ordered_at,
+                    answered_at: now,
+                });
+            }
+            Err(outage) => self.outage = Some(outage),
+        }
+        (self.driver, self.checked_at) = (Driver::Idle(order, ordered_at), ordered_at);
+    }
+
+    /// Records the last observation in the agent's file. Another copy gets `new_id`.
+    pub(super) fn record_in(&mut self, stored: &mut Stored, new_id: DataId) {
+        let Some(seen) = &self.seen else {
+            return;
+        };
+        if !std::mem::replace(&mut self.is_age_checked, true) {
+            stored.check_age(&seen.observation);
+        }
+        stored.observe(&seen.observation, || new_id);
+    }
+
+    pub(super) fn followed(&self) -> FencingToken {
+        self.followed
+    }
+
+    pub(super) fn checked_at(&self) -> Time {
+        self.checked_at
+    }
+
+    /// When the database counts as hung, unless it answers.
+    pub(super) fn silent_at(&self) -> Option<Time> {
+        Some(self.seen.as_ref()?.answered_at + self.ttl)
+    }
+
+    pub(super) fn is_dead(&self) -> bool {
+        matches!(self.outage, Some(Outage::Stopped(_)))
+    }
+
+    /// Whether the database is dead or hung.
+    pub(super) fn is_down(&self, now: Time) -> bool {
+        self.is_dead() || self.silent_at().is_none_or(|at| now >= at)
+    }
+
+    pub(super) fn has_fence(&self) -> bool {
+        self.last().is_some_and(|seen| seen.has_fence)
+    }
+
+    /// The last observation, however old.
+    pub(super) fn last(&self) -> Option<&Observation> {
+        Some(&self.seen.as_ref()?.observation)
+    }
+
+    /// The last known state of a database that may live, even if it rejects commands.
+    pub(super) fn last_alive(&self) -> Option<&Observation> {
+        match &self.outage {
+            Some(Outage::Stopped(_)) => None,
+            Some(Outage::Refusing { seen, .. }) => Some(seen),
+            Some(Outage::Unknown(_)) | None => self.last(),
+        }
+    }
+
+    /// The last observation, unless the database has failed since.
+    pub(super) fn current(&self, now: Time) -> Option<&Observation> {
+        self.last()
+            .filter(|_| self.outage.is_none() && !self.is_down(now))
+    }
+
+    /// The current observation, if its order was given no earlier than `since`.
+    pub(super) fn current_since(&self, now: Time, since: Time) -> Option<&Observation> {
+        self.current(now).filter(|_| self.checked_at >= since)
+    }
+
+    /// The current observation, if an order since then has parked the database. An earlier order to
+    /// follow may still have been under way.
+    pub(super) fn parked_since(&self, now: Time, since: Time) -> Option<&Observation> {
+        let (Driver::Busy(Order::Park, _) | Driver::Idle(Order::Park, _)) = self.driver else {
+            return None;
+        };
+        self.current_since(now, since)
+            .filter(|seen| seen.role == Role::Parked)
+    }
+
+    /// Whether the database is dead, or was seen to take no writes after `since`.
+    pub(super) fn has_stopped_since(&self, since: Time) -> bool {
+        let is_stopped =
+            |seen: &Seen| seen.ordered_at >= since && !seen.observation.role.may_take_writes();
+        self.seen.as_ref().is_some_and(is_stopped) || self.is_dead() && !self.is_busy()
+    }
+
+    /// Why there is no current observation, for people.
+    pub(super) fn failure(&self) -> String {
+        match &self.outage {
+            Some(Outage::Stopped(why)) => why.clone(),
+            Some(Outage::Unknown(why) | Outage::Refusing { why, .. })
+                if why != NodeHealth::DATABASE_SILENT =>
+            {
+                format!("{}{why}", NodeHealth::DATABASE_FAILS)
+            }
+            _ => NodeHealth::DATABASE_SILENT.into(),
+        }
+    }
+}

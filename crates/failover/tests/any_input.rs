@@ -1,0 +1,312 @@
+//! A failed assertion ends an agent, so none may depend on what the manager is told. These inputs
+//! are plausible enough to reach every state, but follow no protocol.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use fastrand::Rng;
+use quorate_failover::{
+    Log, Manager, Observation, Order, Outage, Output, Promise, Question, Role, Serving, Settings,
+    Status, Stored,
+};
+use quorate_types::{
+    Assignment, DataId, DataPosition, FencingToken, GroupName, Member, NodeName, ReplicaReport,
+    ReplicaRole, ReplicaSet, Revision, SetChange, ShardId, ShardKey, ShardLeader, Slots, TenureId,
+    TenureNumber, Time,
+};
+
+const SEEDS: u64 = 300;
+const STEPS: usize = 1_000;
+const TTL: Duration = Duration::from_secs(1);
+
+/// The surroundings of node 0.
+struct World {
+    rng: Rng,
+    /// One in so many choices is an odd one.
+    rarity: u32,
+    now: Time,
+    token: u64,
+    leader: u64,
+    shard: u64,
+    version: u64,
+    run: u64,
+    has_fence: bool,
+    has_history: bool,
+    role: Role,
+    order: Option<Order>,
+    stored: Stored,
+}
+
+fn node(number: u64) -> NodeName {
+    NodeName::new(&format!("n{number}")).expect("it is a valid name")
+}
+
+fn group() -> GroupName {
+    GroupName::new("db").expect("it is a valid name")
+}
+
+impl World {
+    fn rarely(&mut self) -> bool {
+        self.rng.u32(..self.rarity) == 0
+    }
+
+    /// Mostly the usual number, and otherwise one of its neighbours.
+    fn near(&mut self, usual: u64) -> u64 {
+        if self.rarely() {
+            self.rng.u64(usual.saturating_sub(1)..=usual + 1)
+        } else {
+            usual
+        }
+    }
+
+    fn token(&mut self) -> FencingToken {
+        FencingToken(self.near(self.token))
+    }
+
+    fn position(&mut self) -> DataPosition {
+        DataPosition {
+            token: self.token(),
+            offset: self.rng.u64(..4),
+        }
+    }
+
+    fn set(&mut self, own: DataId) -> ReplicaSet {
+        let count = if self.rarely() { 0 } else { self.rng.u64(2..5) };
+        let member = |number| Member {
+            node: node(number),
+            data: if number == 0 {
+                own
+            } else {
+                DataId(self.near(number))
+            },
+        };
+        ReplicaSet::new((0..count).map(member).collect(), self.rng.u32(..3))
+    }
+
+    fn assignment(&mut self, own: DataId) -> Assignment {
+        let shard = ShardKey {
+            name: group(),
+            id: ShardId(self.shard),
+        };
+        let mut assignment = Assignment::new(shard, Slots { from: 0, to: 1 });
+        self.version += 1;
+        assignment.version = Revision(self.near(self.version));
+        assignment.set = self.set(own);
+        assignment.change = self.rng.bool().then(|| SetChange::Members(self.set(own)));
+        let leader = ShardLeader::new(node(self.leader), self.token(), Vec::new());
+        assignment.leader = (self.rng.u8(..5) > 0).then_some(leader);
+        assignment.standing = Some(DataId(self.near(own.0 - 1) + 1));
+        if self.rng.bool() {
+            assignment.role = ReplicaRole::Loading;
+        }
+        assignment
+    }
+
+    fn role_after(&mut self, order: &Order) -> Role {
+        match order {
+            _ if self.rarely() => {
+                [Role::Primary, Role::Parked, Role::Unknown][self.rng.usize(..3)].clone()
+            }
+            Order::Lead { .. } => Role::Primary,
+            Order::Quiesce { .. } => Role::Quiesced,
+            Order::Park => Role::Parked,
+            Order::Follow { address, .. } => Role::Following {
+                address: address.clone(),
+                is_linked: !self.rarely(),
+            },
+            Order::Observe | Order::Save(_) => self.role.clone(),
+        }
+    }
+
+    fn result(&mut self, order: &Order) -> Result<Observation, Outage> {
+        self.role = self.role_after(order);
+        self.run += u64::from(self.rarely() && self.rarely());
+        let log = if self.has_history {
+            Log::History {
+                id: self.token().to_string(),
+                offset: Some(self.rng.u64(..4)).filter(|_| !self.rarely()),
+                is_empty: self.rarely(),
+                is_append_only: self.rarely(),
+                has_backlog: !self.rarely(),
+            }
+        } else {
+            Log::Position(self.position())
+        };
+        let seen = Observation {
+            run: self.run.to_string(),
+            address: "n0".into(),
+            role: self.role.clone(),
+            log,
+            attached: self.rng.u32(..4),
+            priority: self.rarely().into(),
+            is_hidden: false,
+            has_fence: self.has_fence != self.rarely(),
+            databases: Vec::new(),
+            is_tail_saved: self.rng.bool(),
+        };
+        let why = String::from("why");
+        match self.rng.u32(..3 * self.rarity) {
+            0 => Err(Outage::Stopped(why)),
+            1 => Err(Outage::Unknown(why)),
+            2 => Err(Outage::Refusing {
+                why,
+                seen: Box::new(seen),
+            }),
+            _ => Ok(seen),
+        }
+    }
+
+    fn peer(&mut self, own: Status) -> Status {
+        let (number, token) = (self.rng.u64(1..4), self.token());
+        let serving = Serving {
+            token,
+            admitted: vec![node(self.near(0))],
+            ports: [(node(0), self.near(0).to_string())].into(),
+            is_handing_over: self.rarely(),
+            is_on_promises: false,
+        };
+        let duration_ms = if self.rarely() { u64::MAX } else { 1_000 };
+        Status {
+            node: node(number),
+            shard: Some(ShardId(self.near(self.shard))),
+            data: Some(DataId(self.near(number))),
+            address: Some(format!("n{number}")).filter(|_| !self.rarely()),
+            server_id: own.server_id.clone().filter(|_| self.rarely()),
+            role: Some(Role::Following {
+                address: "n0".into(),
+                is_linked: self.rng.u8(..4) > 0,
+            }),
+            position: Some(self.position()).filter(|_| !self.rarely()),
+            serving: (number == self.near(self.leader)).then_some(serving),
+            stopped: FencingToken(self.near(self.token - 1)),
+            polled: self.token(),
+            is_cut_off: self.rarely(),
+            is_rejoining: self.rarely(),
+            promise: self.rng.bool().then_some(Promise { token, duration_ms }),
+            problem: own.problem.clone().filter(|_| self.rarely()),
+            ..own
+        }
+    }
+
+    fn start(&mut self) -> Manager {
+        let settings = Settings {
+            node: node(0),
+            port: "0".into(),
+            ttl: TTL,
+            interval: TTL / 20,
+            seed: self.rng.u64(..),
+        };
+        self.order = None;
+        Manager::new(settings, self.stored.clone(), self.now)
+    }
+
+    fn give_input(&mut self, manager: &mut Manager) {
+        let (now, token) = (self.now, self.token());
+        let own = manager.view(now).own;
+        let data = own.data.unwrap_or(DataId(1));
+        match self.rng.u8(..100) {
+            0..30 => {
+                if let Some(order) = self.order.take() {
+                    manager.on_result(now, self.result(&order));
+                }
+            }
+            30..60 => manager.on_answer(now - TTL / self.rng.u32(1..100), self.peer(own)),
+            60..66 => drop(manager.on_question(
+                now,
+                Question {
+                    token,
+                    has_news: self.rarely(),
+                },
+            )),
+            66..72 => manager.on_contact(now),
+            72..78 => manager.on_lease(token, now + TTL / self.rng.u32(1..4)),
+            78..80 => manager.on_assignment(now, self.assignment(data)),
+            80 => manager.on_handover(now, token, self.rng.bool().then(|| node(1))),
+            81 => manager.on_settings(self.rng.bool(), self.rarely()),
+            82 => {
+                (self.token, self.leader) = (self.token + 1, self.rng.u64(..2));
+                if self.rng.bool() {
+                    let tenure = TenureId {
+                        group: group(),
+                        incarnation: Revision(1),
+                        number: TenureNumber(self.token),
+                    };
+                    manager.on_poll(now, tenure, self.token());
+                } else {
+                    manager.on_assignment(now, self.assignment(data));
+                }
+            }
+            _ if self.rarely() => self.disturb(manager, token),
+            _ => {}
+        }
+    }
+
+    fn disturb(&mut self, manager: &mut Manager, token: FencingToken) {
+        let now = self.now;
+        match self.rng.u8(..13) {
+            0 => manager.on_session_lost(now),
+            1 => manager.on_unassigned(now),
+            2 => manager.on_deleted(now, ShardId(self.near(self.shard))),
+            3 => manager.on_unfounded(),
+            4 => manager.on_peer(&node(1), "1"),
+            5 => drop(manager.forget_peer(&node(3))),
+            6 => manager.on_continue(token),
+            7 => manager.on_revoked(now, token),
+            8 => manager.on_ended(now, token),
+            9 => manager.on_leave(now),
+            10 => self.shard += 1,
+            11 => self.now = now + TTL * self.rng.u32(1..12),
+            _ => *manager = self.start(),
+        }
+    }
+}
+
+/// Runs one seed, and notes the outputs that only the rarer states have.
+fn run(seed: u64, reached: &mut BTreeSet<&str>) {
+    let mut rng = Rng::with_seed(seed);
+    let mut world = World {
+        rarity: 2 << rng.u32(..7),
+        now: Time::ZERO + TTL * rng.u32(..5),
+        token: 1,
+        leader: 0,
+        shard: 1,
+        version: 0,
+        run: 0,
+        has_fence: rng.bool(),
+        has_history: rng.bool(),
+        role: Role::Parked,
+        order: None,
+        stored: Stored::default(),
+        rng,
+    };
+    let (mut manager, pause_ms_max) = (world.start(), 2 << world.rng.u32(..8));
+    for _ in 0..STEPS {
+        world.now = world.now + Duration::from_millis(world.rng.u64(..pause_ms_max));
+        world.give_input(&mut manager);
+        if world.rarely() {
+            continue;
+        }
+        for output in manager.step(world.now) {
+            reached.extend(match &output {
+                Output::Order(Order::Save(_)) => Some("save"),
+                Output::Report(ReplicaReport::Answer { .. }) => Some("answer"),
+                Output::Report(ReplicaReport::Confirm { .. }) => Some("confirm"),
+                Output::Release(_, Some(_)) => Some("hand over"),
+                _ => None,
+            });
+            match output {
+                Output::Store(stored) => world.stored = *stored,
+                Output::Order(order) => world.order = Some(order),
+                _ => {}
+            }
+        }
+        assert!(manager.wake_at(world.now) > world.now, "seed {seed}");
+    }
+}
+
+#[test]
+fn no_input_breaks_an_invariant() {
+    let mut reached = BTreeSet::new();
+    (0..SEEDS).for_each(|seed| run(seed, &mut reached));
+    assert_eq!(reached, ["answer", "confirm", "hand over", "save"].into());
+}
