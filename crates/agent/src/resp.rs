@@ -1,5 +1,6 @@
 //! Redis' protocol on a connection: to a database, to another agent, and from clients.
 
+mod refusal;
 mod reply;
 mod tls;
 
@@ -8,6 +9,7 @@ use std::io;
 use redis_protocol::resp2::encode::encode_borrowed;
 use redis_protocol::resp2::types::BorrowedFrame;
 pub use redis_protocol::resp2::types::OwnedFrame as Frame;
+pub(crate) use refusal::Cause;
 pub(crate) use reply::Reply;
 use serde::Deserialize;
 pub use tls::TlsFiles;
@@ -240,7 +242,7 @@ impl Connection {
             .into_iter()
             .zip(commands)
             .map(|(reply, words)| match reply {
-                Frame::Error(why) => Err(io::Error::other(format!("{}: {why}", words[0]))),
+                Frame::Error(why) => Err(refusal::refused(words[0], why)),
                 frame => Ok(frame),
             });
         Ok(results.collect())

@@ -14,7 +14,7 @@ use quorate_client::{NodeHealth, Time, boot_time};
 use quorate_failover::{Log, Observation, Order, Outage, Role};
 
 use super::config::RedisConfig;
-use crate::resp::{Connection, Frame, info_field, join_address, split_address, text_of};
+use crate::resp::{Cause, Connection, Frame, info_field, join_address, split_address, text_of};
 
 /// After this the connection is replaced. A hung server runs what is left on the old one before it
 /// answers on the new one, so no order overtakes another.
@@ -163,8 +163,10 @@ async fn check_rights(connection: &mut Connection) -> io::Result<()> {
     ];
     let replies = connection.call_all(&probes).await?;
     let is_denial = |error: &io::Error| {
-        let text = error.to_string();
-        text.contains("NOPERM") || text.contains("unknown command")
+        matches!(
+            Cause::of(error),
+            Cause::NoPermission | Cause::UnknownCommand
+        )
     };
     let mut errors = replies.into_iter().filter_map(Result::err);
     errors.find(is_denial).map_or(Ok(()), Err)
@@ -204,7 +206,7 @@ impl Server {
         };
         let reply = server.connection.call(&[FENCE, "-1"]).await;
         match reply.and_then(|it| server.note_clock(&it)) {
-            Err(error) if !error.to_string().contains("unknown command") => Err(error),
+            Err(error) if Cause::of(&error) != Cause::UnknownCommand => Err(error),
             _ => Ok(server),
         }
     }
@@ -258,7 +260,7 @@ impl Server {
             return Err(io::Error::other("it loads its data"));
         }
         // A replica with `replica-serve-stale-data no` answers MASTERDOWN, and is not faulty.
-        self.refusal = (last().err()).filter(|it| !it.to_string().contains("MASTERDOWN"));
+        self.refusal = (last().err()).filter(|error| Cause::of(error) != Cause::MasterDown);
         if reads_settings && let Frame::Array(items) = last()? {
             let pairs = items.chunks_exact(2);
             self.settings = pairs.map(|it| (text_of(&it[0]), text_of(&it[1]))).collect();

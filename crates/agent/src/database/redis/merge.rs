@@ -19,7 +19,7 @@ use super::{Info, in_time};
 use crate::database::Published;
 use crate::database::config::RedisConfig;
 use crate::database::divergence::Primary;
-use crate::resp::{Connection, Frame, Pipeline, text_of};
+use crate::resp::{Cause, Connection, Frame, Pipeline, text_of};
 
 const SCRIPT: &str = include_str!("merge.lua");
 /// A read deletes a key that has expired, which the stream then shows. Redis deletes none while
@@ -58,38 +58,41 @@ pub(in crate::database) struct RedisTarget {
 }
 
 /// Trying again does not help against a missing right or a mistake in the check.
-fn failure(why: &str) -> io::Error {
-    let (kind, why) = match why {
+fn failure(cause: Cause, why: &str) -> io::Error {
+    let why = match cause {
         // Redis' message could name a key.
-        _ if why.contains("NOPERM") || why.contains("ACL") || why.contains("user executing") => (
-            io::ErrorKind::InvalidInput,
-            "the agent's user lacks a permission on the primary; `ACL LOG` there names it".into(),
-        ),
-        _ if why.contains("Error compiling") => (
-            io::ErrorKind::InvalidInput,
-            format!("`merge_check`: {why}").replace("user_script:", "line "),
-        ),
+        Cause::NoPermission => {
+            "the agent's user lacks a permission on the primary; `ACL LOG` there names it".into()
+        }
+        Cause::ScriptSyntax => format!("`merge_check`: {why}").replace("user_script:", "line "),
         // Redis' message quotes the arguments.
-        _ if why.contains("unknown command") => (
-            io::ErrorKind::InvalidInput,
-            "the primary lacks a command for scripts or transactions; is one renamed?".into(),
-        ),
-        _ if why.contains("DB index") => (
-            io::ErrorKind::InvalidInput,
-            "the primary lacks a database of the tail".into(),
-        ),
-        _ => (io::ErrorKind::Other, format!("the primary: {why}")),
+        Cause::UnknownCommand => {
+            "the primary lacks a command for scripts or transactions; is one renamed?".into()
+        }
+        Cause::UnknownDatabase => "the primary lacks a database of the tail".into(),
+        Cause::MasterDown | Cause::Other => return io::Error::other(format!("the primary: {why}")),
     };
-    io::Error::new(kind, why)
+    io::Error::new(io::ErrorKind::InvalidInput, why)
+}
+
+fn failed_call(error: &io::Error) -> io::Error {
+    failure(Cause::of(error), &error.to_string())
+}
+
+fn failed_reply(reply: &Frame) -> io::Error {
+    let why = text_of(reply);
+    failure(Cause::parse(&why), &why)
 }
 
 /// Runs commands, and returns the last reply.
 async fn run(connection: &mut Connection, pipeline: Pipeline) -> io::Result<Frame> {
-    let mut replies = in_time(connection.run(pipeline))
-        .await
-        .map_err(|it| failure(&it.to_string()))?;
-    match replies.iter().find(|it| matches!(it, Frame::Error(_))) {
-        Some(error) => Err(failure(&text_of(error))),
+    let replies = in_time(connection.run(pipeline)).await;
+    let mut replies = replies.map_err(|error| failed_call(&error))?;
+    match replies
+        .iter()
+        .find(|reply| matches!(reply, Frame::Error(_)))
+    {
+        Some(error) => Err(failed_reply(error)),
         None => Ok(replies.pop().expect("each command has a reply")),
     }
 }
@@ -141,7 +144,7 @@ impl Service for RedisService {
         };
         let opened = in_time(Connection::open(&primary.address, &self.config.login())).await;
         let (mut connection, mut load) = (
-            opened.map_err(|it| failure(&it.to_string()))?,
+            opened.map_err(|error| failed_call(&error))?,
             Pipeline::default(),
         );
         load.push(&["SCRIPT", "LOAD", &script]);
@@ -405,7 +408,7 @@ impl Target for RedisTarget {
             }
             return match replies.pop().unwrap_or(Frame::Null) {
                 Frame::Array(verdicts) => Ok(verdicts.iter().map(verdict_of).collect()),
-                error => Err(failure(&text_of(&error))),
+                error => Err(failed_reply(&error)),
             };
         }
         Err(io::Error::other("another node merges the same keys"))
@@ -426,7 +429,8 @@ impl Target for RedisTarget {
         if self.scope.is_dry_run {
             return Ok(Some(stored.unwrap_or(new)));
         }
-        let id: u64 = stored.map_err(|_| failure(&format!("`{key}` has no valid id")))?;
+        let id: u64 =
+            stored.map_err(|_| failure(Cause::Other, &format!("`{key}` has no valid id")))?;
         self.replicated().await?;
         self.ledger_id = id.to_string();
         Ok(Some(id))

@@ -10,7 +10,7 @@ use super::commands::{LEDGER_PREFIX, ledger_entry};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{FENCE, Info, PAUSE, in_time};
 use crate::database::config::RedisConfig;
-use crate::resp::{Connection, Frame, Pipeline, text_of};
+use crate::resp::{Cause, Connection, Frame, Pipeline, text_of};
 
 /// How far before the fork the stream is searched for its last `SELECT`.
 const LOOK_BACK_BYTES: u64 = 4 << 20;
@@ -161,7 +161,7 @@ impl Source {
             pipeline.push(&[b"PEXPIRETIME", key.0.as_slice()]);
         }
         let time = |pair: &[Frame]| match pair {
-            [_, Frame::Error(why)] if why.starts_with("MASTERDOWN") => Ok(None),
+            [_, Frame::Error(why)] if Cause::parse(why) == Cause::MasterDown => Ok(None),
             [Frame::SimpleString(_), Frame::Integer(time)] => Ok(Some(*time)),
             _ => Err(io::Error::other(
                 "the agent's user needs `~* +select +pexpiretime`",
