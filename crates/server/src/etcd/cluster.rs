@@ -91,7 +91,7 @@ impl Etcd {
         }
         let made = self.make_members(change, false).await;
         made.inspect_err(|status| {
-            if status.message() == errors::timed_out().message() {
+            if errors::Cause::TimedOut.is_source_of(status) {
                 return; // it may have been made
             }
             let call = format!("the change of the members: {}", status.message());

@@ -5,6 +5,9 @@
 //!   and never will be. Some definite refusals are `UNAVAILABLE` nevertheless, as clients expect:
 //!   those without a leader, for example.
 
+use std::error::Error as _;
+use std::sync::Arc;
+
 use axum::http::HeaderMap;
 use quorate_coord::Rejection;
 use quorate_coord::kv::{AuthError, KvError};
@@ -24,6 +27,27 @@ const STREAMS: [&str; 5] = [
 ];
 /// From this API version on, clients expect `FAILED_PRECONDITION` for the refusal of other calls.
 const FAILED_PRECONDITION_SINCE: (u32, u32) = (3, 6);
+
+/// The errors that this server itself tells apart. Each is the source of its status, which clients
+/// do not see.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{self:?}")]
+pub(crate) enum Cause {
+    TimedOut,
+    Behind,
+    LeaseExists,
+}
+
+impl Cause {
+    fn mark(self, mut status: Status) -> Status {
+        status.set_source(Arc::new(self));
+        status
+    }
+
+    pub(crate) fn is_source_of(self, status: &Status) -> bool {
+        status.source().and_then(|source| source.downcast_ref()) == Some(&self)
+    }
+}
 
 /// The refusal of a call by a server without state. Its code makes the client try another server,
 /// with writes, too. Quorate's own client also reads the reason.
@@ -53,7 +77,7 @@ pub(crate) fn of_refusal(refusal: Refusal) -> Status {
         Refusal::Witness => Status::unavailable(NOT_SERVED),
         Refusal::FeatureLevel { .. } => Status::failed_precondition(format!("quorate: {refusal}")),
         // Whether the session ends is known only once that was applied.
-        Refusal::SessionEnding => Status::unavailable("etcdserver: request timed out"),
+        Refusal::SessionEnding => timed_out(),
     }
 }
 
@@ -65,18 +89,13 @@ pub(crate) fn of_refused_stream(refusal: Refusal) -> Status {
 
 /// The outcome is unknown: the command may have been applied, or may yet be.
 pub(crate) fn timed_out() -> Status {
-    Status::unavailable("etcdserver: request timed out")
+    Cause::TimedOut.mark(Status::unavailable("etcdserver: request timed out"))
 }
 
 /// This server did not reach the requested state in time.
 pub(crate) fn behind() -> Status {
-    Status::unavailable(
-        "etcdserver: request timed out, waiting for the applied index took too long",
-    )
-}
-
-pub(crate) fn is_behind(status: &Status) -> bool {
-    status.message() == behind().message()
+    let text = "etcdserver: request timed out, waiting for the applied index took too long";
+    Cause::Behind.mark(Status::unavailable(text))
 }
 
 /// The request is too large for the log.
@@ -94,7 +113,7 @@ pub(crate) fn of_rejection(rejection: &Rejection) -> Status {
 }
 
 pub(crate) fn of_kv(error: &KvError) -> Status {
-    use Code::{DataLoss, FailedPrecondition, InvalidArgument, NotFound, OutOfRange};
+    use Code::{DataLoss, InvalidArgument, NotFound, OutOfRange};
     let (code, text) = match error {
         KvError::EmptyKey => (InvalidArgument, "key is not provided"),
         KvError::ValueProvided => (InvalidArgument, "value is provided"),
@@ -107,7 +126,10 @@ pub(crate) fn of_kv(error: &KvError) -> Status {
             (OutOfRange, "mvcc: required revision is a future revision")
         }
         KvError::LeaseNotFound { .. } => (NotFound, "requested lease not found"),
-        KvError::LeaseExists { .. } => (FailedPrecondition, "lease already exists"),
+        KvError::LeaseExists { .. } => {
+            let status = Status::failed_precondition("etcdserver: lease already exists");
+            return Cause::LeaseExists.mark(status);
+        }
         KvError::TtlTooLarge => (OutOfRange, "too large lease TTL"),
         KvError::NoSpace { .. } => (Code::ResourceExhausted, "mvcc: database space exceeded"),
         KvError::Corrupt => (DataLoss, "corrupt cluster"),

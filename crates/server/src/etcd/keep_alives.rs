@@ -76,7 +76,7 @@ async fn try_in_order<T, F: Future<Output = Result<T, Status>>>(
     let mut pending = Box::pin(answer(id));
     let deadline = Instant::now() + IN_ORDER_TIME;
     match timeout_at(deadline, &mut pending).await {
-        Ok(Err(status)) if errors::is_behind(&status) => {
+        Ok(Err(status)) if errors::Cause::Behind.is_source_of(&status) => {
             return Tried::Refused(status, deadline);
         }
         Ok(answered) => return Tried::Answered(answered),

@@ -344,17 +344,18 @@ impl Etcd {
         caller: &Caller,
         ttl: i64,
     ) -> Result<(SessionKey, u64), Status> {
-        let exists = || errors::of_kv(&KvError::LeaseExists { lease: 0 });
         for _ in 0..DRAWS_MAX {
             let id = self
                 .lease_ids
                 .next()
                 .map_err(|error| Status::unavailable(format!("quorate: draw an id: {error}")))?;
             match self.grant(caller, id, ttl).await {
-                Err(error) if error.message() == exists().message() => self.lease_ids.skip_run(),
+                Err(error) if errors::Cause::LeaseExists.is_source_of(&error) => {
+                    self.lease_ids.skip_run();
+                }
                 result => return result,
             }
         }
-        Err(exists())
+        Err(errors::of_kv(&KvError::LeaseExists { lease: 0 }))
     }
 }
