@@ -58,6 +58,14 @@ impl Process {
     }
 }
 
+// A refusal is sent as text, and released servers recognise these parts of it. Do not reword them.
+const OTHER_EPOCH: &str = "the refused server is of cluster epoch";
+const WRONG_MEMBER: &str = "a handshake for member";
+
+fn has_disk(member: ReplicaId) -> String {
+    format!("member {member} has disk ")
+}
+
 /// Why a connection is refused. Both sides log the text, so it must be clear on either.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RefusedPeer {
@@ -66,7 +74,7 @@ pub(crate) enum RefusedPeer {
     )]
     ForeignCluster { theirs: ClusterId, ours: ClusterId },
     #[error(
-        "the refused server is of cluster epoch {theirs}, the refusing one of {ours}: one of them was restored by disaster recovery"
+        "{OTHER_EPOCH} {theirs}, the refusing one of {ours}: one of them was restored by disaster recovery"
     )]
     OtherEpoch {
         peer: ReplicaId,
@@ -82,7 +90,7 @@ pub(crate) enum RefusedPeer {
     )]
     Clone { member: ReplicaId },
     #[error(
-        "a handshake for member {meant} reached member {ours}: two members share an address, or addresses were swapped"
+        "{WRONG_MEMBER} {meant} reached member {ours}: two members share an address, or addresses were swapped"
     )]
     WrongMember { meant: ReplicaId, ours: ReplicaId },
     #[error("member {theirs} answered instead of member {expected}")]
@@ -100,7 +108,8 @@ pub(crate) enum RefusedPeer {
         epoch: ConfigEpoch,
     },
     #[error(
-        "member {peer} has disk {presented:016x}, but had {known:016x} before: if it lost its data directory, it needs a new id (name and addresses may stay): `quorate member remove {peer}`, then `quorate member add NAME PEER-ADDRESS CLIENT-ADDRESS --promote`, then start it with --join and an empty directory"
+        "{}{presented:016x}, but had {known:016x} before: if it lost its data directory, it needs a new id (name and addresses may stay): `quorate member remove {peer}`, then `quorate member add NAME PEER-ADDRESS CLIENT-ADDRESS --promote`, then start it with --join and an empty directory",
+        has_disk(*peer)
     )]
     DiskChanged {
         peer: ReplicaId,
@@ -279,18 +288,15 @@ impl Introduction {
         frame
     }
 
-    /// Whether a refusal is [`RefusedPeer::DiskChanged`]. Peers send only the message, so its
-    /// wording must not change.
+    /// Whether a refusal is [`RefusedPeer::DiskChanged`].
     pub(super) fn refuses_disk(&self, words: &str) -> bool {
-        words.starts_with(&format!("member {} has disk ", self.own))
+        words.starts_with(&has_disk(self.own))
     }
 
     /// Whether a refusal shows that this cluster already exists: the peer was restored from a
-    /// snapshot, or has replaced a founding member. This matches the messages of
-    /// [`RefusedPeer::OtherEpoch`] and [`RefusedPeer::WrongMember`], so do not reword those.
+    /// snapshot, or has replaced a founding member.
     pub(super) fn shows_survivor(words: &str) -> bool {
-        words.starts_with("the refused server is of cluster epoch ")
-            || words.starts_with("a handshake for member ")
+        words.starts_with(OTHER_EPOCH) || words.starts_with(WRONG_MEMBER)
     }
 
     /// Reads and checks the acceptor's answer.
