@@ -1,64 +1,40 @@
-//! Starts a server, wires its parts together, and stops it.
+//! Checks a server before its start, and stops it. `start` wires its parts together.
+
+mod start;
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use quorate_consensus::{Body, Entry, FatalError, Role};
-use quorate_coord::{Envelope, State};
-use quorate_keys::MemberKey;
-use quorate_replica::{Boot, Input, Replica};
-use quorate_types::{LogIndex, ReplicaId, Term};
+use quorate_consensus::{FatalError, Role};
+use quorate_coord::State;
+use quorate_replica::Input;
+use quorate_types::{LogIndex, ReplicaId};
 use tokio::runtime::Runtime;
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::admission::cgroup::cgroup_limit;
-use crate::admission::memory::Memory;
-use crate::admission::{Admission, PROCESSORS};
-use crate::api::{ApiState, Calls, TlsPorts, ttl_ms_min_safe};
+use crate::api::ApiState;
+use crate::clock;
 use crate::config::{ConfigError, ServerConfig};
-use crate::contact::{self, Contact};
-use crate::data::boot::{self, BootError, Booted, SharedDataDir};
-use crate::etcd::{self, Etcd};
-use crate::history::{self, History};
+use crate::data::boot::{self, BootError, SharedDataDir};
+use crate::history::History;
+use crate::http::Clients;
 use crate::http::limits::listen;
-use crate::http::{self, ClientListener, Clients, Routes};
-use crate::membership::{self, Known, Roster};
+use crate::membership::Known;
 use crate::metrics::Metrics;
-use crate::open_files::{OPEN_FILES_MIN, PortLimits, open_files_max};
-use crate::peer::{self, Introduction, Levels, PeerListener, Peers};
-use crate::publish::kv_hub::KvHub;
-use crate::publish::node_hub::NodeHub;
-use crate::publish::{Clocks, Publisher};
-use crate::record::exchange::Exchange;
-use crate::record::keeper::Keeper;
-use crate::record::{RecordView, notes};
+use crate::open_files::{OPEN_FILES_MIN, open_files_max};
+use crate::peer::{self, Peers};
+use crate::publish::Publisher;
 use crate::stop::{Stop, StopReason};
 use crate::threads::inbox::Inbox;
-use crate::threads::scrub::Scrubber;
-use crate::threads::snapshot::SnapshotWorker;
-use crate::threads::step::{Reach, RoleView, StepThread};
-use crate::threads::watchdog::{self, Watched};
-use crate::threads::{apply, planner, record as recording, scrub, snapshot, writer};
+use crate::threads::scrub;
+use crate::threads::step::RoleView;
 use crate::tls::{Ports, TlsError};
 use crate::traces::Traces;
-use crate::{clock, probes, upkeep};
 
 /// How long a call may wait for a leader, or for its answer.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-const CALLS_MAX: usize = 65_536;
-/// A step that runs this late counts as a stall (protocol, section 2).
-const STALL_MIN: Duration = Duration::from_millis(20);
-/// How often the servers compare their states; less often if comparing takes more than a twentieth
-/// of the time.
-const COMPARE_EVERY: Duration = Duration::from_secs(60);
-/// The step thread itself applies entries that change at most this many groups, sessions and keys:
-/// some milliseconds of work.
-const APPLY_EFFORT_MAX: usize = 500;
-/// Blocking threads for backups and upkeep, beside those for admitted requests.
-const SPARE_BLOCKING_THREADS: usize = 24;
-const APPEND_BYTES_MAX: usize = 1024 * 1024;
 /// How long a removed member keeps running to send its last messages.
 const LAST_WORDS: Duration = Duration::from_millis(500);
 /// How often a stopping leader tries to hand over.
@@ -67,8 +43,6 @@ const HAND_OVER_EVERY: Duration = Duration::from_secs(1);
 const LAST_CALLS: Duration = Duration::from_millis(250);
 /// How long a stopping server tries to add the calls that it has denied to the audit log.
 const LAST_DENIALS: Duration = Duration::from_secs(2);
-const APPENDS_IN_FLIGHT_MAX: usize = 64;
-const UNCOMMITTED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Why a server did not start.
 #[derive(Debug, thiserror::Error)]
@@ -196,395 +170,12 @@ impl Server {
         }
         let tls = open_ports(config)?;
         let booted = boot::boot(config)?;
-        start(config, listeners, tls, booted)
+        start::start(config, listeners, tls, booted)
     }
 }
 
 fn open_ports(config: &ServerConfig) -> Result<Ports, StartError> {
     Ports::open(config).map_err(|(port, source)| StartError::Tls { port, source })
-}
-
-/// Cluster time and wall time of the last applied command that has a wall time.
-fn clocks(boot: &quorate_consensus::Boot<Envelope>, state: &State) -> Option<Clocks> {
-    let applied = |entry: &&Entry<Envelope>| entry.index <= state.applied().0;
-    let applied = boot
-        .entries
-        .iter()
-        .rev()
-        .skip_while(|entry| !applied(entry));
-    applied
-        .filter_map(|entry| match &entry.body {
-            Body::Command(envelope) => Some((envelope.cluster_time, envelope.wall)),
-            Body::OwnTerm | Body::Configuration(_) => None,
-        })
-        .find(|(_, wall)| wall.0 > 0)
-}
-
-fn replica_config(
-    config: &ServerConfig,
-    key: MemberKey,
-    (seed, incarnation): (u64, u64),
-) -> quorate_replica::Config {
-    quorate_replica::Config {
-        consensus: quorate_consensus::Config {
-            id: config.own_id(),
-            timing: config.timing.initial(),
-            timing_bounds: config.timing.bounds(),
-            append_bytes_max: APPEND_BYTES_MAX,
-            appends_in_flight_max: APPENDS_IN_FLIGHT_MAX,
-            uncommitted_bytes_max: UNCOMMITTED_BYTES_MAX,
-            seed,
-        },
-        key,
-        drift: config.drift,
-        incarnation,
-        snapshot_entries: config.snapshot.entries,
-        snapshot_retain: config.snapshot.retain,
-        calls_max: CALLS_MAX,
-        call_timeout: CALL_TIMEOUT,
-        stall_min: STALL_MIN,
-        replace_silent_after: config.replace_silent_after,
-        disk_stall: config.disk_stall,
-        compare_every: COMPARE_EVERY,
-        apply_effort_max: APPLY_EFFORT_MAX,
-        feature_level_max: config.feature_level_max,
-    }
-}
-
-/// Number of threads that serve clients: one less than processors, because the step thread needs one.
-fn net_threads() -> usize {
-    (*PROCESSORS - 1).clamp(1, 8)
-}
-
-fn start(
-    config: &ServerConfig,
-    listeners: Listeners,
-    tls: Ports,
-    booted: Booted,
-) -> Result<RunningServer, StartError> {
-    let Booted {
-        data_dir,
-        disk_id,
-        origin,
-        key,
-        epoch,
-        log,
-        snapshots,
-        disks,
-        consensus,
-        state,
-    } = booted;
-    let own = config.own_id();
-    let client_address = listeners.client.local_addr().map_err(StartError::System)?;
-    let peer_address = listeners.peer.local_addr().map_err(StartError::System)?;
-    let seed = clock::random_u64().map_err(StartError::System)?;
-    let incarnation = clock::random_u64().map_err(StartError::System)?;
-
-    let metrics = Arc::new(Metrics::new(crate::VERSION));
-    let quota_bytes = config.key_space.quota_bytes;
-    (metrics.kv_quota_bytes).set(quota_bytes.map_or(f64::INFINITY, |it| it as f64));
-    let stop = Stop::new();
-    let traces = Arc::new(Traces::from_environment(&config.name));
-    let history = Arc::new(History::load(config));
-    let inbox = Arc::new(Inbox::new());
-    let memory = Arc::new(Memory::with_limit(cgroup_limit()));
-    let peers = Arc::new(Peers::new(Arc::clone(&memory)));
-    let publisher = Arc::new(Publisher::new(state.clone(), clocks(&consensus, &state)));
-    let levels = Arc::new(Levels::new(state.feature_level(), config.feature_level_max));
-    let (role_sender, role) = watch::channel(RoleView {
-        role: Role::Follower,
-        term: consensus.hard_state.term,
-        leader: None,
-    });
-
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(net_threads())
-        // Each keeps over a megabyte, so the default of 512 could pass the memory limit.
-        .max_blocking_threads(SPARE_BLOCKING_THREADS + 2 * *PROCESSORS)
-        .thread_name("quorate-net")
-        .enable_all()
-        .build()
-        .map_err(StartError::System)?;
-
-    let watched = Arc::new(Watched::default());
-    // Not joined: it ends when `watched` is dropped.
-    watchdog::spawn(
-        &watched,
-        Arc::clone(&inbox),
-        Arc::clone(&metrics),
-        config.disk_stall,
-    )
-    .map_err(StartError::System)?;
-    let (writer, writer_thread) = writer::spawn(
-        log,
-        Arc::clone(&inbox),
-        Arc::clone(&metrics),
-        Arc::clone(&watched),
-        stop.clone(),
-    )
-    .map_err(StartError::System)?;
-    let record_folder = quorate_storage::RecordFolder::of(&config.data_dir);
-    let (record, readable, record_thread) =
-        recording::spawn(record_folder.clone(), &state, stop.clone())
-            .map_err(StartError::System)?;
-    let recorder = record.recorder();
-    let worker = SnapshotWorker {
-        own,
-        store: snapshots,
-        recorder: recorder.clone(),
-        inbox: Arc::clone(&inbox),
-        peers: Arc::clone(&peers),
-        metrics: Arc::clone(&metrics),
-        stop: stop.clone(),
-    };
-    let (snapshot_jobs, snapshot_thread) = snapshot::spawn(worker).map_err(StartError::System)?;
-    let (apply, apply_thread) =
-        apply::spawn(Arc::clone(&inbox), Arc::clone(&metrics), stop.clone())
-            .map_err(StartError::System)?;
-    let planner =
-        planner::spawn(Arc::clone(&inbox), Arc::clone(&metrics)).map_err(StartError::System)?;
-    let scrubber = Scrubber {
-        log: disks.0,
-        snapshots: disks.1,
-        inbox: Arc::clone(&inbox),
-        jobs: snapshot_jobs.clone(),
-        metrics: Arc::clone(&metrics),
-        stop: stop.clone(),
-    };
-    let (scrub, scrub_thread) = scrub::spawn(scrubber).map_err(StartError::System)?;
-    let is_empty = consensus.hard_state.term == Term::ZERO;
-    let replica = Replica::new(
-        replica_config(config, key.clone(), (seed, incarnation)),
-        Boot { consensus, state },
-        clock::now(),
-    );
-    let joined = config
-        .joined
-        .as_ref()
-        .map_or(&[][..], |joined| &joined.members);
-    let known = Known::new(Arc::clone(replica.configuration()), joined);
-    let others = known.addresses().into_keys().filter(|it| *it != own);
-    let probation = peer::Probation::new(
-        others.filter(|_| is_empty).collect(),
-        config.joined.is_none(),
-    );
-    let (membership_sender, membership) = watch::channel(Arc::new(known));
-    let reach = Reach {
-        traces: Arc::clone(&traces),
-        writer,
-        snapshots: snapshot_jobs,
-        apply,
-        planner,
-        record,
-        peers: Arc::clone(&peers),
-        publisher: Arc::clone(&publisher),
-        levels: Arc::clone(&levels),
-        role: role_sender,
-        membership: membership_sender.clone(),
-        data_dir: data_dir.clone(),
-        metrics: Arc::clone(&metrics),
-        watched: Arc::clone(&watched),
-        stop: stop.clone(),
-    };
-    let transport = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(StartError::System)?;
-    let peering = transport.handle().clone();
-    let (keep_peering, end_peering) = oneshot::channel();
-    let step_thread = StepThread::new(replica, Arc::clone(&inbox), reach)
-        .spawn(transport, end_peering)
-        .map_err(StartError::System)?;
-
-    let introduction = Arc::new(Introduction {
-        cluster: config.cluster_id(),
-        epoch,
-        own,
-        disk_id,
-        process: peer::Process {
-            incarnation,
-            origin,
-        },
-        probation,
-        levels: Arc::clone(&levels),
-        members: membership.clone(),
-        data_dir: data_dir.clone(),
-        disks: std::sync::Mutex::default(),
-        certificates: std::sync::Mutex::default(),
-        origin: std::sync::OnceLock::new(),
-    });
-    let (record_exchange, fetcher) = Exchange::new(
-        own,
-        membership.clone(),
-        RecordView::new(record_folder, readable),
-        Arc::clone(&publisher),
-        Arc::clone(&peers),
-    );
-    let keeper = Keeper::new(record_exchange.clone(), fetcher, recorder);
-    let admission = Arc::new(Admission::new(Arc::clone(&metrics), memory));
-    let kv_hub = KvHub::new(
-        Arc::clone(&admission),
-        Arc::clone(&publisher),
-        Arc::clone(&metrics),
-        config.key_space.watch_progress_notify_interval,
-    );
-    let (node_hub, dispatching) = NodeHub::new(Arc::clone(&publisher));
-    runtime.spawn(dispatching);
-    let api = Arc::new(ApiState {
-        cluster: config.cluster_id(),
-        own,
-        name: config.name.clone(),
-        epoch,
-        membership: membership.clone(),
-        tls: TlsPorts {
-            client: config.client_tls.is_some(),
-            peer: config.peer_tls.is_some(),
-        },
-        certificates: tls.clone(),
-        introduction: Arc::clone(&introduction),
-        key,
-        drift: config.drift,
-        record: record_exchange.view.clone(),
-        ttl_ms_min_safe: ttl_ms_min_safe(config),
-        timing: config.timing,
-        calls: Calls {
-            inbox: Arc::clone(&inbox),
-            admission,
-            traces: Arc::clone(&traces),
-            publisher: Arc::clone(&publisher),
-            metrics: Arc::clone(&metrics),
-        },
-        contact: Contact::default(),
-        history: Arc::clone(&history),
-        lags: Default::default(),
-        overdue: Default::default(),
-        denials: notes::Denials::default(),
-        publisher: Arc::clone(&publisher),
-        node_hub,
-        kv_hub: Arc::clone(&kv_hub),
-        role: role.clone(),
-        metrics: Arc::clone(&metrics),
-        peers: Arc::clone(&peers),
-        levels,
-        watched: Arc::clone(&watched),
-        started: Instant::now(),
-    });
-    // From here on, dropping `running` stops everything, even on an early return.
-    let mut running = RunningServer {
-        client_address,
-        peer_address,
-        own,
-        shutdown_timeout: config.shutdown_timeout,
-        stop: stop.clone(),
-        inbox: Arc::clone(&inbox),
-        role,
-        known: membership.clone(),
-        publisher,
-        peers: Arc::clone(&peers),
-        metrics: Arc::clone(&metrics),
-        data_dir,
-        runtime: Some(runtime),
-        keep_peering: Some(keep_peering),
-        clients: None,
-        probes: None,
-        metrics_address: None,
-        refresh: Arc::new(Notify::new()),
-        scrub: Some(scrub),
-        traces,
-        history,
-        api: Arc::downgrade(&api),
-        // The others send jobs to the snapshot thread, and it to the record's, so these end last.
-        threads: vec![
-            step_thread,
-            apply_thread,
-            writer_thread,
-            scrub_thread,
-            snapshot_thread,
-            record_thread,
-        ],
-    };
-    let into_tokio = |listener: TcpListener| {
-        listener.set_nonblocking(true)?;
-        tokio::net::TcpListener::from_std(listener)
-    };
-    let runtime = running.runtime.as_ref().expect("just put there");
-    let _inside = runtime.enter();
-    let port_limits = PortLimits::of(open_files_max());
-    runtime.spawn(peer::accept_forever(PeerListener {
-        handshakes_max: port_limits.handshakes,
-        listener: into_tokio(listeners.peer).map_err(StartError::System)?,
-        introduction: Arc::clone(&introduction),
-        members: membership_sender,
-        tls: tls.peer.clone(),
-        inbox: Arc::clone(&inbox),
-        peers: Arc::clone(&peers),
-        metrics: Arc::clone(&metrics),
-        record: record_exchange,
-        peering: peering.clone(),
-    }));
-    runtime.spawn(keeper.run_forever(Arc::clone(&api)));
-    runtime.spawn(notes::propose_forever(Arc::clone(&api)));
-    peering.spawn(membership::follow_forever(Roster {
-        own,
-        known: membership,
-        peers: Arc::clone(&peers),
-        introduction: Arc::clone(&introduction),
-        tls: tls.peer.clone(),
-        inbox: Arc::clone(&inbox),
-        metrics: Arc::clone(&metrics),
-    }));
-    let client = into_tokio(listeners.client).map_err(StartError::System)?;
-    runtime.spawn(kv_hub.dispatch_forever());
-    runtime.spawn(contact::follow_forever(Arc::clone(&api)));
-    runtime.spawn(crate::admission::report::follow_forever(Arc::clone(&api)));
-    runtime.spawn(crate::slow_leader::follow_forever(Arc::clone(&api)));
-    history::spawn_observers(&api);
-    let etcd = Etcd::new(Arc::clone(&api), &config.key_space);
-    runtime.spawn(etcd::trim_group_history_forever(etcd.clone()));
-    runtime.spawn(etcd::compact_forever(
-        etcd.clone(),
-        config.key_space.auto_compaction,
-    ));
-    if let Some(address) = config.metrics_listen {
-        let bound = TcpListener::bind(address).map_err(|source| StartError::Listen {
-            whom: "probes",
-            address,
-            field: "metrics_listen",
-            source,
-        })?;
-        running.metrics_address = bound.local_addr().ok();
-        running.probes = Some(Clients::serve(ClientListener {
-            listener: into_tokio(bound).map_err(StartError::System)?,
-            tls: None,
-            routes: Routes {
-                router: probes::routes(Arc::clone(&api), stop.clone()),
-                gate: None,
-                traces: Arc::clone(&api.calls.traces),
-                admission: Arc::clone(&api.calls.admission),
-            },
-            connections_max: port_limits.probes,
-            full_at: Arc::default(),
-            metrics: Arc::clone(&metrics),
-        }));
-    }
-    running.clients = Some(Clients::serve(ClientListener {
-        listener: client,
-        tls: tls.client.clone(),
-        routes: http::routes(api, &etcd, stop),
-        connections_max: port_limits.clients,
-        full_at: Arc::clone(&metrics.http_full_at),
-        metrics: Arc::clone(&metrics),
-    }));
-    let publisher = Arc::clone(&running.publisher);
-    runtime.spawn(crate::operation_watch::log_forever(Arc::clone(&publisher)));
-    runtime.spawn(async move { publisher.forget_forever().await });
-    runtime.spawn(upkeep::keep_up_forever(
-        tls,
-        metrics,
-        Arc::clone(&running.refresh),
-    ));
-    tracing::info!(name = config.name, member = own.0, clients = %client_address, peers = %peer_address, "started");
-    Ok(running)
 }
 
 /// A running server. Dropping it stops it at once, like a crash, and frees its threads, ports and

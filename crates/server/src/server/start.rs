@@ -1,0 +1,541 @@
+//! Wires a server's parts together: first its threads, then the state of its APIs, then its ports.
+
+use std::io;
+use std::net::TcpListener;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use quorate_consensus::{Body, Entry, Role};
+use quorate_coord::{Envelope, State};
+use quorate_keys::MemberKey;
+use quorate_replica::{Boot, Replica};
+use quorate_storage::{FileLog, OsDisk, RecordFolder, SnapshotStore};
+use quorate_types::Term;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::{Notify, oneshot, watch};
+
+use super::{CALL_TIMEOUT, Listeners, RunningServer, StartError};
+use crate::admission::cgroup::cgroup_limit;
+use crate::admission::memory::Memory;
+use crate::admission::{Admission, PROCESSORS};
+use crate::api::{ApiState, Calls, TlsPorts, ttl_ms_min_safe};
+use crate::config::ServerConfig;
+use crate::contact::{self, Contact};
+use crate::data::boot::Booted;
+use crate::etcd::{self, Etcd};
+use crate::history::{self, History};
+use crate::http::{self, ClientListener, Clients, Routes};
+use crate::membership::{self, Known, Roster};
+use crate::metrics::Metrics;
+use crate::open_files::{PortLimits, open_files_max};
+use crate::peer::{self, Introduction, Levels, PeerListener, Peers, Probation};
+use crate::publish::kv_hub::KvHub;
+use crate::publish::node_hub::NodeHub;
+use crate::publish::{Clocks, Publisher};
+use crate::record::exchange::Exchange;
+use crate::record::keeper::Keeper;
+use crate::record::{RecordView, notes};
+use crate::stop::Stop;
+use crate::threads::inbox::Inbox;
+use crate::threads::scrub::Scrubber;
+use crate::threads::snapshot::SnapshotWorker;
+use crate::threads::step::{Reach, RoleView, StepThread};
+use crate::threads::watchdog::{self, Watched};
+use crate::threads::{apply, planner, record, scrub, snapshot, writer};
+use crate::tls::Ports;
+use crate::traces::Traces;
+use crate::{clock, probes, upkeep};
+
+const CALLS_MAX: usize = 65_536;
+/// A step that runs this late counts as a stall (protocol, section 2).
+const STALL_MIN: Duration = Duration::from_millis(20);
+/// How often the servers compare their states; less often if comparing takes more than a twentieth
+/// of the time.
+const COMPARE_EVERY: Duration = Duration::from_secs(60);
+/// The step thread itself applies entries that change at most this many groups, sessions and keys:
+/// some milliseconds of work.
+const APPLY_EFFORT_MAX: usize = 500;
+/// Blocking threads for backups and upkeep, beside those for admitted requests.
+const SPARE_BLOCKING_THREADS: usize = 24;
+const APPEND_BYTES_MAX: usize = 1024 * 1024;
+const APPENDS_IN_FLIGHT_MAX: usize = 64;
+const UNCOMMITTED_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// What the threads and the tasks share.
+struct Shared {
+    metrics: Arc<Metrics>,
+    stop: Stop,
+    traces: Arc<Traces>,
+    history: Arc<History>,
+    inbox: Arc<Inbox>,
+    memory: Arc<Memory>,
+    peers: Arc<Peers>,
+    publisher: Arc<Publisher>,
+    levels: Arc<Levels>,
+    watched: Arc<Watched>,
+}
+
+/// The threads that work for the step thread.
+struct Workers {
+    writer: writer::WriteSender,
+    snapshots: snapshot::JobSender,
+    apply: apply::WorkSender,
+    planner: planner::PlanSender,
+    record: record::Feed,
+    record_view: RecordView,
+    scrub: scrub::Wake,
+    /// In the order in which they end.
+    threads: Vec<JoinHandle<()>>,
+}
+
+pub(super) fn start(
+    config: &ServerConfig,
+    listeners: Listeners,
+    tls: Ports,
+    booted: Booted,
+) -> Result<RunningServer, StartError> {
+    let (mut running, parts) =
+        assemble(config, &listeners, tls, booted).map_err(StartError::System)?;
+    // From here on, dropping `running` stops everything, even on an early return.
+    let runtime = running.runtime.as_ref().expect("it has just started");
+    let _inside = runtime.enter();
+    let (api, limits) = (Arc::clone(&parts.api), PortLimits::of(open_files_max()));
+    serve_peers(parts, into_tokio(listeners.peer)?, limits.handshakes);
+    let listener = into_tokio(listeners.client)?;
+    let etcd = spawn_tasks(config, &api, Arc::clone(&running.refresh));
+    if let Some(address) = config.metrics_listen {
+        let bound = TcpListener::bind(address).map_err(|source| StartError::Listen {
+            whom: "probes",
+            address,
+            field: "metrics_listen",
+            source,
+        })?;
+        running.metrics_address = bound.local_addr().ok();
+        running.probes = Some(Clients::serve(ClientListener {
+            listener: into_tokio(bound)?,
+            tls: None,
+            routes: Routes {
+                router: probes::routes(Arc::clone(&api), running.stop.clone()),
+                gate: None,
+                traces: Arc::clone(&api.calls.traces),
+                admission: Arc::clone(&api.calls.admission),
+            },
+            connections_max: limits.probes,
+            full_at: Arc::default(),
+            metrics: Arc::clone(&api.metrics),
+        }));
+    }
+    running.clients = Some(Clients::serve(ClientListener {
+        listener,
+        tls: api.certificates.client.clone(),
+        connections_max: limits.clients,
+        full_at: Arc::clone(&api.metrics.http_full_at),
+        metrics: Arc::clone(&api.metrics),
+        routes: http::routes(api, &etcd, running.stop.clone()),
+    }));
+    let (clients, peers) = (running.client_address, running.peer_address);
+    tracing::info!(name = config.name, member = running.own.0, %clients, %peers, "started");
+    Ok(running)
+}
+
+/// What the peer port needs.
+struct Peering {
+    api: Arc<ApiState>,
+    members: watch::Sender<Arc<Known>>,
+    record: Exchange,
+    keeper: Keeper,
+    /// The step thread's runtime, which runs the connections.
+    transport: Handle,
+}
+
+/// Starts the threads, and returns a server that serves no port yet.
+fn assemble(
+    config: &ServerConfig,
+    listeners: &Listeners,
+    tls: Ports,
+    booted: Booted,
+) -> io::Result<(RunningServer, Peering)> {
+    let Booted {
+        data_dir,
+        key,
+        consensus,
+        state,
+        ..
+    } = booted;
+    let (client_address, peer_address) =
+        (listeners.client.local_addr()?, listeners.peer.local_addr()?);
+    let (own, seed, incarnation) = (config.own_id(), clock::random_u64()?, clock::random_u64()?);
+    let (shared, runtime) = (Shared::new(config, &consensus, &state), net_runtime()?);
+    let workers =
+        shared.spawn_workers(config, &state, booted.log, booted.snapshots, booted.disks)?;
+    let recorder = workers.record.recorder();
+
+    let term = consensus.hard_state.term;
+    let (role_sender, role) = watch::channel(RoleView {
+        role: Role::Follower,
+        term,
+        leader: None,
+    });
+    let replica = Replica::new(
+        replica_config(config, key.clone(), (seed, incarnation)),
+        Boot { consensus, state },
+        clock::now(),
+    );
+    let (known, probation) = first_members(config, &replica, term);
+    let (members, membership) = watch::channel(Arc::new(known));
+    let reach = Reach {
+        traces: Arc::clone(&shared.traces),
+        writer: workers.writer,
+        snapshots: workers.snapshots,
+        apply: workers.apply,
+        planner: workers.planner,
+        record: workers.record,
+        peers: Arc::clone(&shared.peers),
+        publisher: Arc::clone(&shared.publisher),
+        levels: Arc::clone(&shared.levels),
+        role: role_sender,
+        membership: members.clone(),
+        data_dir: data_dir.clone(),
+        metrics: Arc::clone(&shared.metrics),
+        watched: Arc::clone(&shared.watched),
+        stop: shared.stop.clone(),
+    };
+    let step_runtime = Builder::new_current_thread().enable_all().build()?;
+    let transport = step_runtime.handle().clone();
+    let (keep_peering, end_peering) = oneshot::channel();
+    let step = StepThread::new(replica, Arc::clone(&shared.inbox), reach);
+    let mut threads = vec![step.spawn(step_runtime, end_peering)?];
+    threads.extend(workers.threads);
+
+    let origin = booted.origin;
+    let introduction = Introduction {
+        cluster: config.cluster_id(),
+        epoch: booted.epoch,
+        own,
+        disk_id: booted.disk_id,
+        process: peer::Process {
+            incarnation,
+            origin,
+        },
+        probation,
+        levels: Arc::clone(&shared.levels),
+        members: membership.clone(),
+        data_dir: data_dir.clone(),
+        disks: std::sync::Mutex::default(),
+        certificates: std::sync::Mutex::default(),
+        origin: std::sync::OnceLock::new(),
+    };
+    let (record, fetcher) = Exchange::new(
+        own,
+        membership.clone(),
+        workers.record_view,
+        Arc::clone(&shared.publisher),
+        Arc::clone(&shared.peers),
+    );
+    let keeper = Keeper::new(record.clone(), fetcher, recorder);
+    let api = {
+        let _inside = runtime.enter();
+        shared.api(
+            config,
+            introduction,
+            tls,
+            key,
+            record.view.clone(),
+            role.clone(),
+        )
+    };
+    let running = RunningServer {
+        client_address,
+        peer_address,
+        own,
+        shutdown_timeout: config.shutdown_timeout,
+        stop: shared.stop,
+        inbox: shared.inbox,
+        role,
+        known: membership,
+        publisher: shared.publisher,
+        peers: shared.peers,
+        metrics: shared.metrics,
+        data_dir,
+        runtime: Some(runtime),
+        keep_peering: Some(keep_peering),
+        clients: None,
+        probes: None,
+        metrics_address: None,
+        refresh: Arc::new(Notify::new()),
+        scrub: Some(workers.scrub),
+        traces: shared.traces,
+        history: shared.history,
+        api: Arc::downgrade(&api),
+        threads,
+    };
+    Ok((
+        running,
+        Peering {
+            api,
+            members,
+            record,
+            keeper,
+            transport,
+        },
+    ))
+}
+
+impl Shared {
+    fn new(config: &ServerConfig, boot: &quorate_consensus::Boot<Envelope>, state: &State) -> Self {
+        let metrics = Arc::new(Metrics::new(crate::VERSION));
+        let quota_bytes = config.key_space.quota_bytes;
+        (metrics.kv_quota_bytes).set(quota_bytes.map_or(f64::INFINITY, |bytes| bytes as f64));
+        let memory = Arc::new(Memory::with_limit(cgroup_limit()));
+        Self {
+            metrics,
+            stop: Stop::new(),
+            traces: Arc::new(Traces::from_environment(&config.name)),
+            history: Arc::new(History::load(config)),
+            inbox: Arc::new(Inbox::new()),
+            peers: Arc::new(Peers::new(Arc::clone(&memory))),
+            memory,
+            publisher: Arc::new(Publisher::new(state.clone(), clocks(boot, state))),
+            levels: Arc::new(Levels::new(state.feature_level(), config.feature_level_max)),
+            watched: Arc::default(),
+        }
+    }
+
+    fn spawn_workers(
+        &self,
+        config: &ServerConfig,
+        state: &State,
+        log: FileLog<OsDisk>,
+        store: SnapshotStore<OsDisk>,
+        (log_disk, snapshot_disk): (OsDisk, OsDisk),
+    ) -> io::Result<Workers> {
+        let (inbox, metrics) = (|| Arc::clone(&self.inbox), || Arc::clone(&self.metrics));
+        let (stop, watched) = (|| self.stop.clone(), Arc::clone(&self.watched));
+        // Not joined: it ends when `watched` is dropped.
+        watchdog::spawn(&watched, inbox(), metrics(), config.disk_stall)?;
+        let (writer, writer_thread) = writer::spawn(log, inbox(), metrics(), watched, stop())?;
+        let folder = RecordFolder::of(&config.data_dir);
+        let (record, readable, record_thread) = record::spawn(folder.clone(), state, stop())?;
+        let (snapshots, snapshot_thread) = snapshot::spawn(SnapshotWorker {
+            own: config.own_id(),
+            store,
+            recorder: record.recorder(),
+            inbox: inbox(),
+            peers: Arc::clone(&self.peers),
+            metrics: metrics(),
+            stop: stop(),
+        })?;
+        let (apply, apply_thread) = apply::spawn(inbox(), metrics(), stop())?;
+        let planner = planner::spawn(inbox(), metrics())?;
+        let (scrub, scrub_thread) = scrub::spawn(Scrubber {
+            log: log_disk,
+            snapshots: snapshot_disk,
+            inbox: inbox(),
+            jobs: snapshots.clone(),
+            metrics: metrics(),
+            stop: stop(),
+        })?;
+        Ok(Workers {
+            writer,
+            snapshots,
+            apply,
+            planner,
+            record,
+            record_view: RecordView::new(folder, readable),
+            scrub,
+            // The last two get jobs from the threads before them.
+            threads: vec![
+                apply_thread,
+                writer_thread,
+                scrub_thread,
+                snapshot_thread,
+                record_thread,
+            ],
+        })
+    }
+
+    /// Call it inside the runtime.
+    fn api(
+        &self,
+        config: &ServerConfig,
+        introduction: Introduction,
+        certificates: Ports,
+        key: MemberKey,
+        record: RecordView,
+        role: watch::Receiver<RoleView>,
+    ) -> Arc<ApiState> {
+        let (metrics, publisher) = (|| Arc::clone(&self.metrics), || Arc::clone(&self.publisher));
+        let admission = Arc::new(Admission::new(metrics(), Arc::clone(&self.memory)));
+        let progress_interval = config.key_space.watch_progress_notify_interval;
+        let kv_hub = KvHub::new(
+            Arc::clone(&admission),
+            publisher(),
+            metrics(),
+            progress_interval,
+        );
+        let (node_hub, dispatching) = NodeHub::new(publisher());
+        tokio::spawn(dispatching);
+        Arc::new(ApiState {
+            cluster: config.cluster_id(),
+            own: config.own_id(),
+            name: config.name.clone(),
+            epoch: introduction.epoch,
+            membership: introduction.members.clone(),
+            tls: TlsPorts {
+                client: config.client_tls.is_some(),
+                peer: config.peer_tls.is_some(),
+            },
+            certificates,
+            introduction: Arc::new(introduction),
+            key,
+            drift: config.drift,
+            record,
+            ttl_ms_min_safe: ttl_ms_min_safe(config),
+            timing: config.timing,
+            calls: Calls {
+                inbox: Arc::clone(&self.inbox),
+                admission,
+                traces: Arc::clone(&self.traces),
+                publisher: publisher(),
+                metrics: metrics(),
+            },
+            contact: Contact::default(),
+            history: Arc::clone(&self.history),
+            lags: Default::default(),
+            overdue: Default::default(),
+            denials: notes::Denials::default(),
+            publisher: publisher(),
+            node_hub,
+            kv_hub,
+            role,
+            metrics: metrics(),
+            peers: Arc::clone(&self.peers),
+            levels: Arc::clone(&self.levels),
+            watched: Arc::clone(&self.watched),
+            started: Instant::now(),
+        })
+    }
+}
+
+/// Accepts the other servers, and dials them. Call it inside the runtime.
+fn serve_peers(peering: Peering, listener: tokio::net::TcpListener, handshakes_max: usize) {
+    let api = peering.api;
+    tokio::spawn(peer::accept_forever(PeerListener {
+        handshakes_max,
+        listener,
+        introduction: Arc::clone(&api.introduction),
+        members: peering.members,
+        tls: api.certificates.peer.clone(),
+        inbox: Arc::clone(&api.calls.inbox),
+        peers: Arc::clone(&api.peers),
+        metrics: Arc::clone(&api.metrics),
+        record: peering.record,
+        peering: peering.transport.clone(),
+    }));
+    tokio::spawn(peering.keeper.run_forever(Arc::clone(&api)));
+    peering.transport.spawn(membership::follow_forever(Roster {
+        own: api.own,
+        known: api.membership.clone(),
+        peers: Arc::clone(&api.peers),
+        introduction: Arc::clone(&api.introduction),
+        tls: api.certificates.peer.clone(),
+        inbox: Arc::clone(&api.calls.inbox),
+        metrics: Arc::clone(&api.metrics),
+    }));
+}
+
+/// Starts the background tasks, and returns etcd's services. Call it inside the runtime.
+fn spawn_tasks(config: &ServerConfig, api: &Arc<ApiState>, refresh: Arc<Notify>) -> Etcd {
+    tokio::spawn(notes::propose_forever(Arc::clone(api)));
+    tokio::spawn(Arc::clone(&api.kv_hub).dispatch_forever());
+    tokio::spawn(contact::follow_forever(Arc::clone(api)));
+    tokio::spawn(crate::admission::report::follow_forever(Arc::clone(api)));
+    tokio::spawn(crate::slow_leader::follow_forever(Arc::clone(api)));
+    history::spawn_observers(api);
+    let etcd = Etcd::new(Arc::clone(api), &config.key_space);
+    tokio::spawn(etcd::trim_group_history_forever(etcd.clone()));
+    let compaction = config.key_space.auto_compaction;
+    tokio::spawn(etcd::compact_forever(etcd.clone(), compaction));
+    let publisher = Arc::clone(&api.publisher);
+    tokio::spawn(crate::operation_watch::log_forever(Arc::clone(&publisher)));
+    tokio::spawn(async move { publisher.forget_forever().await });
+    let (tls, metrics) = (api.certificates.clone(), Arc::clone(&api.metrics));
+    tokio::spawn(upkeep::keep_up_forever(tls, metrics, refresh));
+    etcd
+}
+
+/// The members known at the start. A server with an empty disk is on probation with the others.
+fn first_members(config: &ServerConfig, replica: &Replica, term: Term) -> (Known, Probation) {
+    let joined = config.joined.as_ref();
+    let members = joined.map_or(&[][..], |joined| &joined.members);
+    let known = Known::new(Arc::clone(replica.configuration()), members);
+    let ids = known.addresses().into_keys();
+    let others = ids.filter(|id| term == Term::ZERO && *id != config.own_id());
+    let probation = Probation::new(others.collect(), joined.is_none());
+    (known, probation)
+}
+
+fn into_tokio(listener: TcpListener) -> Result<tokio::net::TcpListener, StartError> {
+    listener.set_nonblocking(true).map_err(StartError::System)?;
+    tokio::net::TcpListener::from_std(listener).map_err(StartError::System)
+}
+
+/// The runtime that serves clients.
+fn net_runtime() -> io::Result<Runtime> {
+    Builder::new_multi_thread()
+        // The step thread needs a processor too.
+        .worker_threads((*PROCESSORS - 1).clamp(1, 8))
+        // Each keeps over a megabyte, so the default of 512 could pass the memory limit.
+        .max_blocking_threads(SPARE_BLOCKING_THREADS + 2 * *PROCESSORS)
+        .thread_name("quorate-net")
+        .enable_all()
+        .build()
+}
+
+/// Cluster time and wall time of the last applied command that has a wall time.
+fn clocks(boot: &quorate_consensus::Boot<Envelope>, state: &State) -> Option<Clocks> {
+    let applied = |entry: &&Entry<Envelope>| entry.index <= state.applied().0;
+    let applied = boot
+        .entries
+        .iter()
+        .rev()
+        .skip_while(|entry| !applied(entry));
+    applied
+        .filter_map(|entry| match &entry.body {
+            Body::Command(envelope) => Some((envelope.cluster_time, envelope.wall)),
+            Body::OwnTerm | Body::Configuration(_) => None,
+        })
+        .find(|(_, wall)| wall.0 > 0)
+}
+
+fn replica_config(
+    config: &ServerConfig,
+    key: MemberKey,
+    (seed, incarnation): (u64, u64),
+) -> quorate_replica::Config {
+    quorate_replica::Config {
+        consensus: quorate_consensus::Config {
+            id: config.own_id(),
+            timing: config.timing.initial(),
+            timing_bounds: config.timing.bounds(),
+            append_bytes_max: APPEND_BYTES_MAX,
+            appends_in_flight_max: APPENDS_IN_FLIGHT_MAX,
+            uncommitted_bytes_max: UNCOMMITTED_BYTES_MAX,
+            seed,
+        },
+        key,
+        drift: config.drift,
+        incarnation,
+        snapshot_entries: config.snapshot.entries,
+        snapshot_retain: config.snapshot.retain,
+        calls_max: CALLS_MAX,
+        call_timeout: CALL_TIMEOUT,
+        stall_min: STALL_MIN,
+        replace_silent_after: config.replace_silent_after,
+        disk_stall: config.disk_stall,
+        compare_every: COMPARE_EVERY,
+        apply_effort_max: APPLY_EFFORT_MAX,
+        feature_level_max: config.feature_level_max,
+    }
+}
