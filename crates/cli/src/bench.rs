@@ -26,9 +26,9 @@ use growth::GrowthArgs;
 use load::Settings;
 use outcome::Outcome;
 
-use crate::args::duration;
 use crate::context::Context;
 use crate::exit::Failure;
+use crate::flags::duration;
 use crate::output::{self, Format, Table};
 
 /// The end of `quorate bench --help`.

@@ -9,9 +9,9 @@ use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls, TlsFiles}
 use quorate_types::{GroupName, NodeName};
 use serde::Serialize;
 
-use crate::args::{Careful, Global};
 use crate::certificate;
 use crate::exit::{Code, Failure};
+use crate::flags::{Careful, Global};
 use crate::input::{self, List};
 use crate::output::{self, Format};
 

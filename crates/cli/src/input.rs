@@ -3,8 +3,6 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
-use crate::args::pair;
-
 /// The byte order mark, which some editors put in front of UTF-8.
 const MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -78,6 +76,17 @@ pub(crate) fn pairs(text: &str) -> Result<List<(String, String)>, String> {
     list(text, pair)
 }
 
+/// Parses `key=value`.
+pub(crate) fn pair(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text
+        .split_once('=')
+        .ok_or_else(|| format!("`{text}` has no `=`: write key=value"))?;
+    if key.is_empty() {
+        return Err(format!("`{text}` has no key: write key=value"));
+    }
+    Ok((key.to_owned(), value.to_owned()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -105,5 +114,11 @@ mod tests {
         let said = |bytes: &[u8]| text(bytes.to_vec()).unwrap_err().to_string();
         assert!(said(b"\xff\xfea\0").contains("UTF-16"));
         assert!(said(b"\xe4").contains("UTF-8"));
+    }
+
+    #[test]
+    fn pairs_need_a_key_and_keep_further_equal_signs() {
+        assert_eq!(pair("zone=a=b"), Ok(("zone".into(), "a=b".into())));
+        assert!(pair("=x").is_err() && pair("zone").is_err());
     }
 }

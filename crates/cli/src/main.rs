@@ -13,6 +13,7 @@ mod commands;
 mod context;
 mod demo;
 mod exit;
+mod flags;
 mod help;
 mod hint;
 mod input;

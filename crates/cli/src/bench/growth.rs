@@ -14,9 +14,9 @@ use super::fanout;
 use super::groups::{Nodes, idle_nodes};
 use super::load::{self, Settings, connect};
 use super::outcome::Outcome;
-use crate::args::duration;
 use crate::context::Context;
 use crate::demo::cluster::{Cluster, SERVERS};
+use crate::flags::duration;
 use crate::output::{self, Table};
 
 /// Show how latency, processor time, memory and the time of a restart grow with groups, sessions,

@@ -10,9 +10,9 @@ use quorate_client::{AccessGrant, AccessRole, Action, Client};
 use quorate_types::Principal;
 use serde::Serialize;
 
-use crate::args::{Careful, duration, shown};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::{Careful, duration, shown};
 use crate::input;
 use crate::output::{self, Format, Table};
 

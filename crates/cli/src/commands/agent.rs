@@ -11,9 +11,9 @@ use rustix::fs::Access;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
-use crate::args::duration;
 use crate::context::Context;
 use crate::exit::Failure;
+use crate::flags::duration;
 use crate::input;
 use crate::signals::StopSignals;
 

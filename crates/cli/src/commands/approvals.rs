@@ -4,9 +4,9 @@ use quorate_client::api::{ChangeList, Decided, Decision, Override, WaitingChange
 use quorate_types::ChangeNumber;
 
 use super::access::needed;
-use crate::args::{Careful, shown};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::{Careful, shown};
 use crate::output::{self, Format, Table};
 
 #[derive(Clone, Debug, clap::Args)]

@@ -23,9 +23,9 @@ use quorate_times::{TimeError, parse_timestamp};
 use quorate_types::WallTime;
 
 use self::query::show;
-use crate::args::{duration, shown};
 use crate::clock;
 use crate::context::{Context, group_name, node_name};
+use crate::flags::{duration, shown};
 use crate::output::{self, Format, Table};
 
 #[derive(Clone, Debug, clap::Args)]

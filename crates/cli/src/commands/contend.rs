@@ -27,10 +27,10 @@ use quorate_client::{
 };
 use tokio::task::JoinSet;
 
-use crate::args::duration;
 use crate::commands::guard::MarginArgs;
 use crate::context::{Context, group_name, node_name};
 use crate::exit::{Code, Failure};
+use crate::flags::duration;
 use crate::input::{List, pairs, words};
 use crate::signals::StopSignals;
 use position::Positions;

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use quorate_client::Client;
 use quorate_client::divergence::{Divergence, DivergenceOrder, Listing, SNAPSHOT_FILE, TailState};
 
-use crate::args::{Careful, duration};
 use crate::context::{Context, word};
 use crate::exit::{Code, Failure};
+use crate::flags::{Careful, duration};
 use crate::output::{self, Format, Table, or_dash};
 pub(crate) use writes::open;
 

@@ -8,9 +8,9 @@ use quorate_client::ApiErrorKind;
 use quorate_client::api::{Freshness, GroupView, ListGroups, PAGE_MAX};
 use quorate_types::Revision;
 
-use crate::args::Careful;
 use crate::context::{Context, group_name, node_name, word};
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::output::{self, Format, Table, or_dash};
 
 pub(crate) use follow::TransferArgs;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use quorate_agent::guard::{self, Margins};
 use quorate_types::Time;
 
-use crate::args::duration;
 use crate::exit::Failure;
+use crate::flags::duration;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct GuardArgs {

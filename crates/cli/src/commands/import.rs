@@ -18,10 +18,10 @@ use quorate_client::Kv;
 use quorate_client::kv::{KeyRange, Read};
 use serde::Serialize;
 
-use crate::args::duration;
 use crate::commands::kv::encoding::to_hex;
 use crate::context::{Certificates, Context};
 use crate::exit::{Code, Failure};
+use crate::flags::duration;
 use crate::input::{List, words};
 use crate::output::{self, Format};
 use sink::Sink;

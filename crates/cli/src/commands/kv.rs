@@ -38,7 +38,7 @@ enum Verb {
         #[command(flatten)]
         del: write::DelArgs,
         #[command(flatten)]
-        careful: crate::args::Careful,
+        careful: crate::flags::Careful,
     },
     /// Read and write in one revision, under conditions.
     #[command(after_help = script::HELP)]

@@ -9,9 +9,9 @@ use tokio::time::Instant;
 
 use super::kv::encoding::{Encoding, Field};
 use super::kv::{count_of, lease_id};
-use crate::args::{Careful, duration};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::{Careful, duration};
 use crate::output::{self, Format, Table};
 use crate::signals::StopSignals;
 

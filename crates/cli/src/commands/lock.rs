@@ -12,11 +12,11 @@ use quorate_client::kv::{KeyRange, KvFault, KvWatchEvent, Read, WatchOptions, re
 use quorate_client::{ErrorKind, Kv, Lock, Session, SessionEvent, SessionEvents, SessionOptions};
 use serde::Serialize;
 
-use crate::args::duration;
 use crate::clock;
 use crate::commands::guard::MarginArgs;
 use crate::context::Context;
 use crate::exit::{self, Code, Failure};
+use crate::flags::duration;
 use crate::output;
 use crate::signals::StopSignals;
 

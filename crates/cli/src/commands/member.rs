@@ -10,10 +10,10 @@ use quorate_client::api::{
 use quorate_types::ReplicaId;
 use serde::Serialize;
 
-use crate::args::Careful;
 use crate::commands::status::ASK_MAX;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::output::{self, Format, Table, or_dash};
 
 mod drain;

@@ -10,10 +10,10 @@ use quorate_client::api::{GroupState, NodeAdmission, NodeView, Phase};
 use quorate_types::{GroupName, NodeName};
 use serde::Serialize;
 
-use crate::args::Careful;
 use crate::commands::moves::{Move, human, median_and_max};
 use crate::context::{Context, node_name, word};
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::output::{self, Format, Table, or_dash};
 use crate::watching::{Change, Watching};
 

@@ -6,9 +6,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use quorate_client::{ProofError, ProofKeys, TenureProof};
 
 use super::audit::{encode_history, fetch_history};
-use crate::args::shown;
 use crate::context::{Context, group_name};
 use crate::exit::{Code, Failure};
+use crate::flags::shown;
 use crate::input;
 use crate::output::{self, Format};
 

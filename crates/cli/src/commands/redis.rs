@@ -14,10 +14,10 @@ use quorate_client::{
     ReplicaStatus, ShardSpec,
 };
 
-use crate::args::Careful;
 use crate::commands::group::TransferArgs;
 use crate::context::{Context, group_name, node_name};
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 
 /// A declined or overdue switch is tried again after this long.
 const HANDOVER_DEADLINE_MS: u64 = 5_000;

@@ -2,9 +2,9 @@
 
 use quorate_types::SessionId;
 
-use crate::args::Careful;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct SessionArgs {

@@ -9,9 +9,9 @@ use quorate_client::api::{
 use quorate_client::{ErrorKind, GroupName, ShardMove, ShardOrder, ShardSpec};
 use serde::Serialize;
 
-use crate::args::{Careful, duration};
 use crate::context::{Context, group_name, node_name, word};
 use crate::exit::{Code, Failure};
+use crate::flags::{Careful, duration};
 use crate::output::{self, Format, Table, or_dash};
 
 /// How long the longest bar is.

@@ -12,9 +12,9 @@ use quorate_types::ClusterEpoch;
 use serde::Serialize;
 
 use super::server::ServerArgs;
-use crate::args::duration;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::duration;
 use crate::output::{self, Format};
 
 const RESTORE_HELP: &str = "\

@@ -10,9 +10,9 @@ use quorate_types::ReplicaId;
 use serde::Serialize;
 
 use super::approvals::overridden;
-use crate::args::Careful;
 use crate::context::{Context, word};
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::hint::UNREACHABLE;
 use crate::output::{self, Format, Table};
 

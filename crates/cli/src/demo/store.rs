@@ -20,10 +20,10 @@ use tokio::sync::Notify;
 
 use self::check::Writers;
 use self::stage::Stage;
-use crate::args::duration;
 use crate::commands::op::plans;
 use crate::context::{Context, node_name};
 use crate::exit::{Code, Failure};
+use crate::flags::duration;
 use crate::output;
 use crate::signals::StopSignals;
 

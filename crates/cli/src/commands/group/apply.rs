@@ -9,9 +9,9 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::all_groups;
-use crate::args::Careful;
 use crate::context::{Context, group_name};
 use crate::exit::Failure;
+use crate::flags::Careful;
 use crate::input::read_text;
 use crate::output::{self, Format};
 

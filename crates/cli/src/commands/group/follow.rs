@@ -6,10 +6,10 @@ use quorate_client::api::{GroupState, TransferMode};
 use serde::Serialize;
 
 use super::optional_node;
-use crate::args::Careful;
 use crate::commands::moves::{describe, human};
 use crate::context::{Context, group_name, node_name};
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::output::{self, Format};
 use crate::watching::{Change, Watching};
 

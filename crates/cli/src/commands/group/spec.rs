@@ -2,8 +2,8 @@
 
 use quorate_client::api::{DeposeQuorum, ElectionPolicy, GroupSpec, OverduePolicy};
 
-use crate::args::duration;
 use crate::exit::Failure;
+use crate::flags::duration;
 use crate::input::{List, pairs};
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]

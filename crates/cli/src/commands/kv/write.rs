@@ -9,9 +9,9 @@ use serde::Serialize;
 
 use super::encoding::Encoding;
 use super::{Pair, RangeArgs, count_of, lease_id};
-use crate::args::Careful;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::output::{self, Format};
 
 pub(super) const PUT_EXAMPLES: &str = "\

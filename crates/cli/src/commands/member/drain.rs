@@ -9,10 +9,10 @@ use serde::Serialize;
 
 use super::margin::shortfall;
 use super::{called, capitalized, find};
-use crate::args::Careful;
 use crate::commands::status::{ASK_MAX, all_warnings};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 
 /// How often to check whether the server still leads.
 const LOOK_EVERY: Duration = Duration::from_millis(50);

@@ -3,7 +3,7 @@
 use quorate_client::{MaintenanceWindow, OperationPacing};
 use serde::{Deserialize, Serialize};
 
-use crate::args::duration;
+use crate::flags::duration;
 
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 const DAY_MINUTES: u32 = 24 * 60;

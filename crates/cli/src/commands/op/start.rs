@@ -7,9 +7,9 @@ use quorate_client::{Client, GroupName, OperationPacing, OperationPlan, StepCond
 use super::pacing::PacingArgs;
 use super::plans::{self, Rolling};
 use super::{file, place, words};
-use crate::args::pair;
 use crate::context::{Context, group_name};
 use crate::exit::Failure;
+use crate::input::pair;
 use crate::output::{self, Table};
 
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -1,0 +1,110 @@
+//! Flags that many commands share, and durations as flags take them.
+
+use std::io::IsTerminal;
+use std::path::PathBuf;
+use std::time::Duration;
+
+pub(crate) use quorate_times::parse_duration as duration;
+
+use crate::input::{List, words};
+use crate::output::Format;
+
+/// Flags of every command that talks to servers.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct Global {
+    /// Servers to connect to; any of them handles every request.
+    #[arg(
+        long,
+        global = true,
+        value_parser = words,
+        default_value = "http://127.0.0.1:2379",
+        value_name = "URL,...",
+        help_heading = "Connection"
+    )]
+    pub(crate) endpoints: Vec<List<String>>,
+    /// Output format.
+    #[arg(
+        short,
+        long,
+        global = true,
+        value_enum,
+        default_value_t,
+        help_heading = "Connection"
+    )]
+    pub(crate) output: Format,
+    /// CA certificate that verifies the servers, PEM.
+    #[arg(long, global = true, value_name = "FILE", help_heading = "Connection")]
+    pub(crate) cacert: Option<PathBuf>,
+    /// Client certificate, PEM.
+    #[arg(
+        long,
+        global = true,
+        value_name = "FILE",
+        requires = "key",
+        help_heading = "Connection"
+    )]
+    pub(crate) cert: Option<PathBuf>,
+    /// Private key of the client certificate, PEM.
+    #[arg(
+        long,
+        global = true,
+        value_name = "FILE",
+        requires = "cert",
+        help_heading = "Connection"
+    )]
+    pub(crate) key: Option<PathBuf>,
+    /// A user with a password, if the servers ask for one.
+    #[arg(
+        long = "user",
+        global = true,
+        value_name = "NAME",
+        requires = "as_password",
+        help_heading = "Connection"
+    )]
+    pub(crate) as_user: Option<String>,
+    /// Password of that user. Prefer QUORATE_PASSWORD: others can see command lines.
+    #[arg(
+        long = "password",
+        global = true,
+        value_name = "PASSWORD",
+        help_heading = "Connection"
+    )]
+    pub(crate) as_password: Option<String>,
+    /// Time limit of the command, such as `500ms` or `10s`.
+    #[arg(long, global = true, default_value = "10s", value_parser = duration, value_name = "TIME", help_heading = "Connection")]
+    pub(crate) timeout: Duration,
+}
+
+/// Flags of commands that change something.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(crate) struct Careful {
+    /// Show what would be done, without doing it.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Do not ask for confirmation. Without a terminal on standard input, commands never ask.
+    #[arg(short, long)]
+    pub(crate) yes: bool,
+}
+
+impl Careful {
+    /// Whether the user is asked for confirmation.
+    pub(crate) fn asks(self) -> bool {
+        !self.yes && std::io::stdin().is_terminal()
+    }
+}
+
+/// Writes a time in seconds and larger units.
+pub(crate) fn shown(time: Duration) -> String {
+    let mut left = time.as_secs();
+    let mut parts = Vec::new();
+    for (unit, size) in [("d", 24 * 3_600), ("h", 3_600), ("m", 60), ("s", 1)] {
+        if left >= size {
+            parts.push(format!("{}{unit}", left / size));
+            left %= size;
+        }
+    }
+    if parts.is_empty() {
+        return "0s".to_owned();
+    }
+    parts.join(" ")
+}
