@@ -5,6 +5,9 @@ use quorate_types::{AccessGrant, NodeAdmission, NodeName, OperationOrder, Transf
 
 use crate::message::{Message as M, Quantity, StepEnd};
 
+/// How the sentence of [`Message::KeepRecord`](M::KeepRecord) begins below feature level 3.
+pub const KEEP_RECORD_AT_LEVEL2: &str = "keep the record for ";
+
 pub(crate) fn sentence(message: &M) -> String {
     match message {
         M::Quantity { of } => quantity(*of).into(),
@@ -252,9 +255,9 @@ pub(crate) fn sentence(message: &M) -> String {
             false => format!("record no changes of keys below {prefix:?}"),
         },
         M::KeepRecord { kept_ms } => match kept_ms.map(|ms| ms / 3_600_000) {
-            None => "keep the record for good".into(),
-            Some(hours) if hours % 24 == 0 => format!("keep the record for {} days", hours / 24),
-            Some(hours) => format!("keep the record for {hours} hours"),
+            None => format!("{KEEP_RECORD_AT_LEVEL2}good"),
+            Some(hours) if hours % 24 == 0 => format!("{KEEP_RECORD_AT_LEVEL2}{} days", hours / 24),
+            Some(hours) => format!("{KEEP_RECORD_AT_LEVEL2}{hours} hours"),
         },
         M::Authentication { is_on } => format!("turn authentication {}", switch(*is_on)),
         M::AddUser { name } => format!("add user {name:?}"),

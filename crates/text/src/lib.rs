@@ -13,8 +13,13 @@ use quorate_types::FeatureLevel;
 use serde::{Deserialize, Serialize};
 
 pub use field::Field;
+pub use level2::KEEP_RECORD_AT_LEVEL2;
 pub use message::{Message, Quantity, StepEnd};
 pub use printable::{is_unprintable, printable, word};
+
+/// The words by which etcd's API refuses a name or a password. Its code does not tell that from
+/// other invalid requests, so clients match on them.
+pub const AUTHENTICATION_FAILED: &str = "authentication failed";
 
 /// The level from which messages are stored as data.
 const FEATURE_LEVEL_OF_DATA: FeatureLevel = FeatureLevel(3);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_client::ErrorKind;
 use quorate_client::api::{Role, ServerStatus, VoterTiming, Warning};
+use quorate_text::AUTHENTICATION_FAILED;
 use quorate_types::ReplicaId;
 use serde::Serialize;
 
@@ -166,7 +167,10 @@ async fn ask_all(context: &Context, members_too: bool) -> anyhow::Result<Vec<Ask
         .iter()
         .filter_map(|s| Some(format!("{}: {}", s.endpoint, s.error.as_ref()?)))
         .collect();
-    if errors.iter().any(|it| it.contains("authentication failed")) {
+    if errors
+        .iter()
+        .any(|error| error.contains(AUTHENTICATION_FAILED))
+    {
         let failure = Failure::usage("the servers refuse this user's name or password");
         return Err(failure
             .with_hint("check --user and QUORATE_PASSWORD")

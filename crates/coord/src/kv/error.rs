@@ -1,6 +1,7 @@
 //! Why the key space refused a request. Nothing was changed then. The server turns each into the
 //! code and text that etcd's clients match on.
 
+use quorate_text::AUTHENTICATION_FAILED;
 use serde::{Deserialize, Serialize};
 
 /// A refusal by the key space, its leases or its users.
@@ -128,7 +129,7 @@ pub enum AuthError {
     #[error("role name is empty")]
     RoleEmpty,
     /// The name or the password is wrong.
-    #[error("authentication failed, invalid user ID or password")]
+    #[error("{AUTHENTICATION_FAILED}, invalid user ID or password")]
     AuthFailed,
     /// A password is missing where one is needed.
     #[error("no password given for the user")]

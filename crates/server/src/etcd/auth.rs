@@ -22,7 +22,10 @@ const TOKEN_KEY_BYTES: usize = 32;
 
 /// The user can only authenticate by certificate. etcd gives this error no code.
 fn no_password() -> Status {
-    Status::unknown("auth: authentication failed, password was given for no password user")
+    let failed = quorate_text::AUTHENTICATION_FAILED;
+    Status::unknown(format!(
+        "auth: {failed}, password was given for no password user"
+    ))
 }
 
 fn failed() -> Status {

@@ -2,6 +2,7 @@
 
 use quorate_record::{Change, Item};
 use quorate_storage::{RecordReader, StorageError};
+use quorate_text::KEEP_RECORD_AT_LEVEL2;
 use quorate_types::WallTime;
 
 /// The shortest retention of feature level 2.
@@ -44,7 +45,10 @@ pub(super) fn expired_at_level2(reader: &RecordReader) -> WallTime {
     if reader.folder.is_unexpired() {
         return WallTime(0);
     }
-    let sets_retention = |change: &Change| matches!(change, Change::Ordered { what, .. } if what.as_stored().starts_with("keep the record for "));
+    let sets_retention = |change: &Change| match change {
+        Change::Ordered { what, .. } => what.as_stored().starts_with(KEEP_RECORD_AT_LEVEL2),
+        _ => false,
+    };
     let files = reader.folder.firsts().into_iter();
     let items = files.flat_map(|first| reader.proven(first, reader.folder.read_from(first)));
     let changes = items

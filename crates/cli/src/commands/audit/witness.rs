@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_client::Client;
 use quorate_client::api::ProvenRecord;
 use quorate_record::{Checkpoint, continues};
+use quorate_text::AUTHENTICATION_FAILED;
 use serde_json::json;
 
 use super::keys::{Trust, fetch_history, parse_checkpoint};
@@ -113,7 +114,7 @@ pub(super) async fn follow(
 
 fn is_denial(error: &quorate_client::Error) -> bool {
     *error.kind() == quorate_client::ErrorKind::Denied
-        || anyhow::Chain::new(error).any(|it| it.to_string().contains("authentication failed"))
+        || anyhow::Chain::new(error).any(|cause| cause.to_string().contains(AUTHENTICATION_FAILED))
 }
 
 fn load(file: &Path) -> Result<Option<Checkpoint>, Failure> {
