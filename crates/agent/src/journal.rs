@@ -58,9 +58,7 @@ pub(crate) fn write_durably(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let mut file = File::create(&temporary)?;
     file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    File::open(path.parent().expect("it is in the journal"))?.sync_all()
+    quorate_wire::rename_durably(&file, &temporary, path)
 }
 
 /// The directory of one node in one cluster.

@@ -3,12 +3,9 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
-/// The byte order mark, which some editors put in front of UTF-8.
-const MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// Reads a file, without a byte order mark.
 pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
-    Ok(unmarked(std::fs::read(path)?))
+    Ok(without_bom(std::fs::read(path)?))
 }
 
 /// Reads a text file; `-` is standard input.
@@ -30,16 +27,15 @@ pub(crate) fn read_lines(path: &Path) -> io::Result<impl Iterator<Item = io::Res
     Ok(BufReader::new(from).split(b'\n').map(|line| text(line?)))
 }
 
-fn unmarked(mut bytes: Vec<u8>) -> Vec<u8> {
-    if bytes.starts_with(MARK) {
-        bytes.drain(..MARK.len());
-    }
+/// Strips in place, since the file may be large.
+fn without_bom(mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.drain(..bytes.len() - quorate_wire::strip_bom(&*bytes).len());
     bytes
 }
 
 fn text(bytes: Vec<u8>) -> io::Result<String> {
     let is_wide = bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff");
-    String::from_utf8(unmarked(bytes)).map_err(|_| {
+    String::from_utf8(without_bom(bytes)).map_err(|_| {
         let why = if is_wide {
             "it is UTF-16: save it as UTF-8"
         } else {

@@ -80,11 +80,8 @@ type Chain = Vec<CertificateDer<'static>>;
 
 /// Reads a file without the byte order mark that some editors write.
 fn read(path: &Path) -> Result<Vec<u8>, pem::Error> {
-    let mut text = std::fs::read(path).map_err(pem::Error::Io)?;
-    if text.starts_with(b"\xef\xbb\xbf") {
-        text.drain(..3);
-    }
-    Ok(text)
+    let text = std::fs::read(path).map_err(pem::Error::Io)?;
+    Ok(quorate_wire::strip_bom(&*text).to_vec())
 }
 
 fn chain(path: &Path, what: &'static str) -> Result<Chain, TlsError> {

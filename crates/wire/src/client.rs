@@ -274,12 +274,12 @@ impl ApiClient {
             .http2_keep_alive_interval(Duration::from_secs(5))
             .keep_alive_timeout(Duration::from_secs(5));
         if let Some(tls) = &options.tls {
-            let mut config =
-                ClientTlsConfig::new().ca_certificate(Certificate::from_pem(unmarked(&tls.ca_pem)));
+            let mut config = ClientTlsConfig::new()
+                .ca_certificate(Certificate::from_pem(crate::strip_bom(&*tls.ca_pem)));
             if let Some(identity) = &tls.identity {
                 config = config.identity(Identity::from_pem(
-                    unmarked(&identity.cert_pem),
-                    unmarked(&identity.key_pem),
+                    crate::strip_bom(&*identity.cert_pem),
+                    crate::strip_bom(&*identity.key_pem),
                 ));
             }
             if let Some(name) = &tls.server_name {
@@ -669,8 +669,4 @@ fn decode<P, T: TryFrom<P, Error = ApiError>>(item: Result<P, Status>) -> Result
         Ok(item) => T::try_from(item).map_err(|why| bad_answer(&why)),
         Err(status) => Err(error_of(&status)),
     }
-}
-/// Removes the byte order mark that some editors add.
-fn unmarked(text: &[u8]) -> &[u8] {
-    text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)
 }

@@ -147,7 +147,7 @@ impl RedisConfig {
     /// The service's own check of merged writes, in Lua.
     pub(crate) fn read_check(&self) -> io::Result<Option<String>> {
         let read = |path: &PathBuf| match std::fs::read_to_string(path) {
-            Ok(text) => Ok(text.trim_start_matches('\u{feff}').into()),
+            Ok(text) => Ok(quorate_wire::strip_bom(&*text).into()),
             Err(error) => Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
                 format!("read `{}`: {error}", path.display()),

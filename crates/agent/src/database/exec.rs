@@ -23,8 +23,7 @@ pub(super) struct Exec {
 }
 
 fn parse_position(text: &str) -> Option<(String, DataPosition)> {
-    let line = text
-        .trim_start_matches('\u{feff}')
+    let line = quorate_wire::strip_bom(text)
         .lines()
         .rfind(|it| !it.trim().is_empty())?;
     let [copy, token, offset] = line.split_whitespace().collect::<Vec<_>>()[..] else {

@@ -191,16 +191,9 @@ impl Aside {
         let Some((aside, file)) = &self.names else {
             return Ok(());
         };
-        self.out.sync_all()?;
-        std::fs::rename(aside, file)?;
-        // A rename is durable only once the directory is synced.
-        let directory = match file.parent() {
-            Some(directory) if !directory.as_os_str().is_empty() => directory,
-            _ => Path::new("."),
-        };
-        let synced = std::fs::File::open(directory).and_then(|directory| directory.sync_all());
+        quorate_wire::rename_durably(&self.out, aside, file)?;
         self.names = None;
-        synced
+        Ok(())
     }
 }
 

@@ -147,9 +147,8 @@ impl NewFile {
 
     pub(super) fn commit(mut self) -> io::Result<()> {
         io::Write::flush(&mut self.file)?;
-        self.file.get_ref().sync_all()?;
-        fs::rename(self.path.with_extension("new"), &self.path)?;
-        File::open(self.path.parent().expect("it has a name"))?.sync_all()
+        let written = self.path.with_extension("new");
+        quorate_wire::rename_durably(self.file.get_ref(), &written, &self.path)
     }
 }
 

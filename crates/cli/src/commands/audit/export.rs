@@ -166,7 +166,7 @@ pub(crate) fn check_no_evidence(path: &Path) -> anyhow::Result<()> {
         file.take(64).read_to_end(&mut start)?;
     }
     let start = String::from_utf8_lossy(&start);
-    let start = start.trim_start_matches('\u{feff}').trim_start();
+    let start = quorate_wire::strip_bom(&*start).trim_start();
     match start.starts_with('{') || start.starts_with("quorate/") {
         true => Err(irreplaceable(path, "text such as an audit export or keys")),
         false => Ok(()),

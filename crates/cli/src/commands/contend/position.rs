@@ -90,7 +90,7 @@ async fn run(command: &str, leadership: &Leadership) -> anyhow::Result<DataPosit
 }
 
 fn parse(text: &str) -> anyhow::Result<DataPosition> {
-    let words = text.trim_start_matches('\u{feff}').split_whitespace();
+    let words = quorate_wire::strip_bom(text).split_whitespace();
     let (token, offset) = match words
         .map(str::parse)
         .collect::<Result<Vec<u64>, _>>()
