@@ -3,14 +3,9 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
-use crate::args::pair;
-
-/// The byte order mark, which some editors put in front of UTF-8.
-const MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// Reads a file, without a byte order mark.
 pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
-    Ok(unmarked(std::fs::read(path)?))
+    Ok(without_bom(std::fs::read(path)?))
 }
 
 /// Reads a text file; `-` is standard input.
@@ -32,16 +27,15 @@ pub(crate) fn read_lines(path: &Path) -> io::Result<impl Iterator<Item = io::Res
     Ok(BufReader::new(from).split(b'\n').map(|line| text(line?)))
 }
 
-fn unmarked(mut bytes: Vec<u8>) -> Vec<u8> {
-    if bytes.starts_with(MARK) {
-        bytes.drain(..MARK.len());
-    }
+/// Strips in place, since the file may be large.
+fn without_bom(mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.drain(..bytes.len() - quorate_wire::strip_bom(&*bytes).len());
     bytes
 }
 
 fn text(bytes: Vec<u8>) -> io::Result<String> {
     let is_wide = bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff");
-    String::from_utf8(unmarked(bytes)).map_err(|_| {
+    String::from_utf8(without_bom(bytes)).map_err(|_| {
         let why = if is_wide {
             "it is UTF-16: save it as UTF-8"
         } else {
@@ -78,6 +72,17 @@ pub(crate) fn pairs(text: &str) -> Result<List<(String, String)>, String> {
     list(text, pair)
 }
 
+/// Parses `key=value`.
+pub(crate) fn pair(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text
+        .split_once('=')
+        .ok_or_else(|| format!("`{text}` has no `=`: write key=value"))?;
+    if key.is_empty() {
+        return Err(format!("`{text}` has no key: write key=value"));
+    }
+    Ok((key.to_owned(), value.to_owned()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -105,5 +110,11 @@ mod tests {
         let said = |bytes: &[u8]| text(bytes.to_vec()).unwrap_err().to_string();
         assert!(said(b"\xff\xfea\0").contains("UTF-16"));
         assert!(said(b"\xe4").contains("UTF-8"));
+    }
+
+    #[test]
+    fn pairs_need_a_key_and_keep_further_equal_signs() {
+        assert_eq!(pair("zone=a=b"), Ok(("zone".into(), "a=b".into())));
+        assert!(pair("=x").is_err() && pair("zone").is_err());
     }
 }

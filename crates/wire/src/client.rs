@@ -245,11 +245,11 @@ impl ApiClient {
             .keep_alive_timeout(Duration::from_secs(5));
         if let Some(tls) = &options.tls {
             let mut config = ClientTlsConfig::new()
-                .ca_certificate(Certificate::from_pem(strip_bom(&tls.ca_pem)));
+                .ca_certificate(Certificate::from_pem(crate::strip_bom(&*tls.ca_pem)));
             if let Some(identity) = &tls.identity {
                 config = config.identity(Identity::from_pem(
-                    strip_bom(&identity.cert_pem),
-                    strip_bom(&identity.key_pem),
+                    crate::strip_bom(&*identity.cert_pem),
+                    crate::strip_bom(&*identity.key_pem),
                 ));
             }
             if let Some(name) = &tls.server_name {
@@ -408,9 +408,4 @@ fn body<T>(response: Result<Response<T>, Status>) -> Result<T, ApiError> {
 fn validate<M, T: TryFrom<M, Error = ApiError>>(answer: Result<M, Status>) -> Result<T, ApiError> {
     let message = answer.map_err(|status| error_of(&status))?;
     T::try_from(message).map_err(|why| bad_answer(&why))
-}
-
-/// Removes the byte order mark that some editors add.
-fn strip_bom(text: &[u8]) -> &[u8] {
-    text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)
 }
