@@ -68,6 +68,26 @@ impl World {
 
     /// Ends all faults.
     pub(crate) fn heal(&mut self) {
+        self.heal_servers();
+        self.resume_nodes();
+        self.snapshot_cuts.clear();
+        self.cut_winner = None;
+        if self.setup.clocks == Clocks::BeyondBound {
+            self.set_clocks_right();
+        }
+        for node in 0..self.nodes.len() {
+            let node = self.nodes[node].spec.name.clone();
+            self.callers[0].tasks.push_back(Command::AdmitNode {
+                node,
+                admission: NodeAdmission::Open,
+            });
+        }
+        self.calm_operator();
+        self.at(self.now, Event::Calm);
+    }
+
+    /// Ends the faults of servers and of the network. No more strike.
+    pub(crate) fn heal_servers(&mut self) {
         let now = self.now;
         self.trace
             .note(now, 40, [0; 3], || "faults cease".to_owned());
@@ -86,21 +106,6 @@ impl World {
             this.crash_at = None;
             self.resume_server(server);
         }
-        self.resume_nodes();
-        self.snapshot_cuts.clear();
-        self.cut_winner = None;
-        if self.setup.clocks == Clocks::BeyondBound {
-            self.set_clocks_right();
-        }
-        for node in 0..self.nodes.len() {
-            let node = self.nodes[node].spec.name.clone();
-            self.callers[0].tasks.push_back(Command::AdmitNode {
-                node,
-                admission: NodeAdmission::Open,
-            });
-        }
-        self.calm_operator();
-        self.at(now, Event::Calm);
     }
 
     /// Checks whether the service has recovered.

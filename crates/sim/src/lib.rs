@@ -6,7 +6,8 @@
 //!
 //! Start with [`World`](world::World), the event loop. `machine.rs` is a server's shell, `node.rs`
 //! a process of a service, `caller.rs` an operator. `faults.rs` lists what goes wrong, `checkers`
-//! what must never happen.
+//! what must never happen. The small worlds (`stores`, `databases`, `fleet`, `teams`) bring their
+//! own clients and checkers, and run them against the same servers through `cluster.rs`.
 
 pub mod caller;
 pub mod calm;
@@ -14,6 +15,7 @@ pub mod capture;
 pub mod case;
 pub mod checkers;
 pub mod clock;
+mod cluster;
 mod connection;
 pub mod databases;
 mod elections;

@@ -602,7 +602,8 @@ impl World {
             });
             self.judge(verdict);
         }
-        if state.applied().0.0.is_multiple_of(DIGEST_EVERY) || reset {
+        let digest_every = DIGEST_EVERY * u64::from(self.setup.digest_rarity);
+        if state.applied().0.0.is_multiple_of(digest_every) || reset {
             let verdict = self.checkers.digests.on_state(server, &state);
             self.judge(verdict);
         }

@@ -73,7 +73,7 @@ fn run_scenarios(options: &Options, name: &str) -> ExitCode {
     }
 }
 
-/// Runs the seeds of a world without servers. `flag` selects it; `expected` must happen in it.
+/// Runs the seeds of a small world. `flag` selects it; `expected` must happen in it.
 fn run_small(
     options: &Options,
     flag: &str,

@@ -391,7 +391,10 @@ impl World {
             .then(|| consensus.entries(entry.index, entry.index).first())
             .flatten();
         let logged = running.mirror.get(entry.index);
-        self.checkers.on_applied(now, server, entry, logged, body)
+        match &mut self.tap {
+            Some(tap) => tap.on_applied(&mut self.checkers, server, entry, logged, body),
+            None => self.checkers.on_applied(now, server, entry, logged, body),
+        }
     }
 }
 

@@ -17,9 +17,13 @@ use crate::world::World;
 
 impl World {
     pub(crate) fn start_planning(&mut self, server: usize, request: Box<PlanRequest>) {
-        let takes_us = if !self.is_calm() && self.random.u8(..6) == 0 {
+        let takes_us = if let Some(most) = self.setup.plan_takes_max
+            && !self.is_calm()
+            && self.random.u8(..6) == 0
+        {
             self.stats.fault("plan delayed");
-            self.random.u64(20_000..600_000)
+            let most = u64::try_from(most.as_micros()).expect("short");
+            self.random.u64(20_000..most)
         } else {
             self.random.u64(100..5_000)
         };

@@ -3,19 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use quorate_codec::{decode_entry, decode_snapshot};
+use quorate_codec::{decode_entry, decode_snapshot, encode_snapshot};
 use quorate_consensus::{
-    Boot as ConsensusBoot, Config as ConsensusConfig, Configuration, HardState, SnapshotMeta,
-    VoterSet,
+    Boot as ConsensusBoot, Config as ConsensusConfig, Configuration, HardState, LogPosition,
+    SnapshotMeta, VoterSet,
 };
 use quorate_coord::{FEATURE_LEVEL_MAX, State};
 use quorate_replica::{Boot, Config, Replica, level_of};
-use quorate_storage::{FileLog, LogOptions, LogStore, SimDisk, SnapshotStore};
+use quorate_storage::{FileLog, LogOptions, LogStore, SimDisk, SnapshotStore, Vote};
 use quorate_types::{ConfigEpoch, LogIndex, ReplicaId};
 
 use crate::checkers::Violation;
+use crate::checkers::logs_agree::Log;
+use crate::checkers::snapshots_equal_log::FullLog;
 use crate::clock::Moment;
-use crate::machine::{Running, member_key, replica_id};
+use crate::machine::{Running, member_key, replica_id, stored};
 use crate::observe::{APPENDS_IN_FLIGHT_MAX, CALLS_MAX, UNCOMMITTED_BYTES_MAX};
 use crate::plant::Plant;
 use crate::trace::hash_bytes;
@@ -254,7 +256,7 @@ impl World {
             disk_stall: self.setup.disk_stall(),
             stall_min: self.setup.timing.heartbeat_interval,
             replace_silent_after: None,
-            compare_every: Duration::from_secs(2),
+            compare_every: Duration::from_secs(2) * self.setup.digest_rarity,
             apply_effort_max: self.setup.apply_effort_max,
             feature_level_max: self.servers[server].level_max,
         };
@@ -293,6 +295,35 @@ impl World {
             sent: (self.now, 0),
             peer_levels: Vec::new(),
         })
+    }
+
+    /// Fills the disks of servers that have not started yet, as a restore from a snapshot does.
+    pub(crate) fn restore_disks(&mut self, state: &State) {
+        let (index, term) = state.applied();
+        let meta = SnapshotMeta {
+            last: LogPosition { term, index },
+            configuration: initial(self.founders(), self.setup.has_witness),
+        };
+        let bytes = encode_snapshot(&meta, state);
+        let fill = |disk: &SimDisk| {
+            let options = LogOptions {
+                create_if_missing: true,
+                ..LogOptions::small()
+            };
+            let (mut log, _) = FileLog::open(disk.clone(), options)?;
+            SnapshotStore::open(disk.clone())?.save(stored(&meta), &bytes)?;
+            log.purge_prefix(index, term)?;
+            log.save_vote(Vote {
+                term,
+                voted_for: None,
+            })?;
+            log.sync()
+        };
+        for server in &self.servers {
+            fill(&server.disk).expect("a new disk has no faults");
+        }
+        self.checkers.log = Log::after(index);
+        self.checkers.full = FullLog::new(state.clone(), self.setup.digest_rarity);
     }
 
     /// Applies planted mistakes in how a server restarts.

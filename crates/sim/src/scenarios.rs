@@ -190,6 +190,8 @@ fn peaceful(replicas: usize, plan: Vec<(Duration, Fault)>) -> Setup {
         snapshot_entries: 100,
         apply_effort_max: usize::MAX,
         apply_takes_max: Duration::ZERO,
+        plan_takes_max: Some(Duration::from_millis(600)),
+        digest_rarity: 1,
         snapshot_retain: 20,
         append_bytes: 16 << 10,
         chunk_bytes: 1_024,

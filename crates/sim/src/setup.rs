@@ -102,6 +102,10 @@ pub struct Setup {
     pub apply_effort_max: usize,
     /// The longest time that this may take.
     pub apply_takes_max: Duration,
+    /// The longest time that a late plan takes. `None`: no plan is late.
+    pub plan_takes_max: Option<Duration>,
+    /// Digests, which cost a pass over the state, are this many times rarer than usual.
+    pub digest_rarity: u32,
     /// The range of sessions' TTLs.
     pub ttl_ms: (u64, u64),
     /// How many groups each node leads at most. If `None`, this differs by node.
@@ -266,6 +270,8 @@ impl Setup {
             codec_every: random.u64(1..16),
             apply_effort_max,
             apply_takes_max,
+            plan_takes_max: Some(Duration::from_millis(600)),
+            digest_rarity: 1,
             ttl_ms,
             tenures_max: None,
             is_guarded: false,

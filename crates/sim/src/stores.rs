@@ -1,28 +1,27 @@
 //! A second, smaller world: nodes that keep real logs of writes under the rules of `replica.proto`
 //! (docs/internals/simulation.md#stores).
 //!
-//! It runs the shipping state machine, planners, `LeaseCore` and `ReplicaCore`. The backbone is one
-//! log that never fails, since the main world covers it; that makes room for many more elections,
+//! It runs the shipping `LeaseCore` and `ReplicaCore` against a `Cluster`, with many elections,
 //! moves, splits and merges in a run.
 
-mod backbone;
 mod checker;
 mod log;
 mod node;
 mod operations;
 mod operator;
+mod servers;
 
 use std::collections::BTreeMap;
 
 use fastrand::Rng;
-use quorate_coord::Command;
-use quorate_types::GroupName;
+use quorate_coord::{Command, State};
+use quorate_types::{ClusterTime, GroupName, Revision};
 
-use self::backbone::Backbone;
 use self::checker::Checker;
 use self::node::{Message, Node};
 use self::operations::Agent;
 use crate::checkers::{Verdict, Violation};
+use crate::cluster::{Cluster, LEADER_CHANGES, Settings};
 
 /// How long faults and orders last, in milliseconds.
 const FAULTY_MS: u64 = 20_000;
@@ -34,7 +33,10 @@ const TTL_MS: u64 = 600;
 pub type Counts = BTreeMap<&'static str, u64>;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 12] = [
+pub const EXPECTED: [&str; 15] = [
+    LEADER_CHANGES,
+    "new leading servers during a poll",
+    "new leading servers during a change of a replica set",
     "writes acknowledged",
     "writes found at later leaders",
     "copies deleted",
@@ -49,16 +51,36 @@ pub const EXPECTED: [&str; 12] = [
     "steps on nodes that are down",
 ];
 
+/// A caller of the servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Client {
+    Node(usize),
+    /// One life of a node, while it opens a session.
+    Opening(usize, u32),
+    Agent(usize),
+    Operator,
+    /// Sends invented plans, and late copies of nodes' commands.
+    Stray,
+}
+
 #[derive(Debug)]
 enum Event {
-    /// A command reaches the log. The node, if any, waits for its outcome.
-    Command(Box<Command>, Option<(usize, u32)>),
+    /// A command reaches the servers.
+    Command(Client, Box<Command>),
     /// A message reaches one life of a node.
     Message(usize, u32, Message),
     NodeTick(usize),
-    BackboneTick,
+    /// A wrong plan may be invented.
+    PlannerTick,
     OperatorTick,
     AgentsTick,
+}
+
+/// How far a world is with its one restore.
+enum Backup {
+    None,
+    Taken(Box<State>),
+    Restored,
 }
 
 struct World {
@@ -66,7 +88,12 @@ struct World {
     now_ms: u64,
     queue: BTreeMap<(u64, u64), Event>,
     queued: u64,
-    backbone: Backbone,
+    cluster: Cluster<Client>,
+    /// When each cluster time was first committed.
+    committed_ms: BTreeMap<ClusterTime, u64>,
+    /// The revision at the last `PlannerTick`.
+    planned: Revision,
+    backup: Backup,
     nodes: Vec<Node>,
     /// One for each node, or none in a world without operations.
     agents: Vec<Agent>,
@@ -97,7 +124,15 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         now_ms: 0,
         queue: BTreeMap::new(),
         queued: 0,
-        backbone: Backbone::default(),
+        cluster: Cluster::new(Settings {
+            seed,
+            ttl_ms: TTL_MS,
+            faulty_ms: 1_000..FAULTY_MS,
+            traces,
+        }),
+        committed_ms: BTreeMap::new(),
+        planned: Revision::ZERO,
+        backup: Backup::None,
         agents: Vec::new(),
         checker: Checker::default(),
         counts: Counts::new(),
@@ -116,23 +151,32 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
 
 impl World {
     fn play(&mut self) -> Verdict {
-        self.found_cluster();
+        self.found_cluster()?;
         for node in 0..self.nodes.len() {
             let start_ms = self.random.u64(..1_500);
             self.after(start_ms, Event::NodeTick(node));
         }
-        self.after(0, Event::BackboneTick);
+        self.after(0, Event::PlannerTick);
         self.after(1_000, Event::OperatorTick);
         if self.operates {
             self.start_agents();
         }
-        while let Some(((at_ms, _), event)) = self.queue.pop_first() {
+        while let Some(&(at_ms, queued)) = self.queue.keys().next() {
+            if let Some(notice) = self.cluster.next(at_ms, &mut self.counts)? {
+                self.now_ms = self.cluster.now_ms();
+                self.on_notice(notice)?;
+                continue;
+            }
             self.now_ms = at_ms;
-            match event {
-                Event::Command(command, from) => self.on_command(*command, from)?,
+            match self
+                .queue
+                .remove(&(at_ms, queued))
+                .expect("it is the first")
+            {
+                Event::Command(client, command) => self.cluster.propose(client, *command),
                 Event::Message(node, life, message) => self.on_message(node, life, message)?,
                 Event::NodeTick(node) => self.on_node_tick(node)?,
-                Event::BackboneTick => self.on_backbone_tick(),
+                Event::PlannerTick => self.on_planner_tick(),
                 Event::AgentsTick => self.on_agents_tick()?,
                 Event::OperatorTick if self.is_calm() => {
                     if self.on_calm_tick()? {
@@ -147,6 +191,10 @@ impl World {
 
     fn is_calm(&self) -> bool {
         self.now_ms >= FAULTY_MS
+    }
+
+    fn is_restored(&self) -> bool {
+        matches!(self.backup, Backup::Restored)
     }
 
     fn after(&mut self, ms: u64, event: Event) {

@@ -92,6 +92,8 @@ pub(crate) enum Origin {
     ShardPoll(crate::shard_polls::ShardPoll),
     /// The operator waits.
     Operator { asked: u64 },
+    /// A client of a small world waits. The number is that of its call.
+    SmallWorld(u64),
 }
 
 /// A node's stream at a server.
@@ -423,6 +425,7 @@ impl World {
         }
         match origin {
             Origin::Nobody => {}
+            Origin::SmallWorld(call) => self.tap_answer(call, response),
             Origin::ShardPoll(poll) => self.on_shard_poll_read(server, poll, &response),
             Origin::Operator { asked } => self.operator_answered(server, asked, &response),
             Origin::KeepAlive { node, life, stream } => {

@@ -2,16 +2,20 @@
 //! in `machine.rs`, `node.rs`, `caller.rs`, `faults.rs` and `calm.rs`.
 
 use std::cmp::Reverse;
+use std::collections::binary_heap::PeekMut;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::time::Duration;
 
+use quorate_coord::State;
 use quorate_replica::{Output, PeerMessage, Response};
 use quorate_types::{GroupName, SessionKey, Time};
 
 use crate::caller::Caller;
 use crate::calm::Calm;
+use crate::checkers::snapshots_equal_log::FullLog;
 use crate::checkers::{Checkers, Verdict, Violation};
 use crate::clock::{Clock, Moment};
+use crate::cluster::Tap;
 use crate::elections::Elections;
 use crate::faults::{OldDisk, SnapshotCut};
 use crate::forger::Forger;
@@ -169,6 +173,8 @@ pub struct World {
     pub(crate) now: Moment,
     queue: BinaryHeap<Reverse<Scheduled>>,
     queue_seq: u64,
+    /// How many events were handled since time last passed.
+    events_at_once: u64,
     pub(crate) setup: Setup,
     pub(crate) random: fastrand::Rng,
     pub(crate) servers: Vec<Server>,
@@ -213,6 +219,8 @@ pub struct World {
     pub(crate) forger: Forger,
     /// No fault strikes before this.
     pub(crate) quiet_until: Moment,
+    /// Present if these servers are a small world's [`Cluster`](crate::cluster::Cluster).
+    pub(crate) tap: Option<Tap>,
 }
 
 /// The result of one run.
@@ -241,77 +249,7 @@ impl World {
         trace: impl Into<Trace>,
         plant: Option<Plant>,
     ) -> Self {
-        let mut random = fastrand::Rng::with_seed(seed ^ 0x3013);
-        let groups: Vec<GroupName> = (0..setup.groups)
-            .map(|at| format!("g{at:02}"))
-            .chain((0..setup.equal_groups).map(|at| format!("e{at:02}")))
-            .map(|name| GroupName::new(&name).expect("a short name"))
-            .collect();
-        let group_index = groups
-            .iter()
-            .cloned()
-            .enumerate()
-            .map(|(at, name)| (name, at))
-            .collect();
-        let mut world = Self {
-            now: Moment::default(),
-            queue: BinaryHeap::new(),
-            queue_seq: 0,
-            servers: Vec::new(),
-            nodes: Vec::new(),
-            callers: Vec::new(),
-            operator: Operator::default(),
-            resources: groups.iter().map(|_| Resource::default()).collect(),
-            groups,
-            group_index,
-            network: Network::new(setup.replicas, setup.nodes, setup.quality, random.u64(..)),
-            checkers: Checkers::default(),
-            trace: trace.into(),
-            stats: Stats {
-                seeds: 1,
-                ..Stats::default()
-            },
-            elections: Elections::default(),
-            calm: None,
-            plant,
-            violation: None,
-            over: false,
-            outputs: Vec::new(),
-            stream_next: 0,
-            // Starts anywhere, so that a run covers both ends of the windows that tell calls apart.
-            call_next: random.u64(..200_000),
-            watchers: Vec::new(),
-            key_watchers: Vec::new(),
-            piece_next: 0,
-            key_tag: 0,
-            kv_key: crate::caller::keys::GROUPS,
-            loose_sessions: Vec::new(),
-            shared_groups: Default::default(),
-            cuts: Vec::new(),
-            cut_winner: None,
-            snapshot_cuts: Vec::new(),
-            old_disks: Vec::new(),
-            forger: Forger::default(),
-            quiet_until: Moment::default(),
-            setup,
-            random,
-        };
-        for server in 0..world.setup.replicas {
-            let mut clock = world.draw_clock();
-            if plant == Some(Plant::ServersCountSlowly) {
-                clock.set_rate(Moment::default(), -500_000);
-            }
-            let seed = world.random.u64(..);
-            let mut created = Server::new(server, clock, seed);
-            if world.setup.older.contains(&server) {
-                created.level_max = world.setup.older_level;
-            }
-            world.servers.push(created);
-            // The spares start when they are added.
-            if server < world.founders() {
-                world.at(Moment::default(), Event::Restart { server });
-            }
-        }
+        let mut world = Self::with_servers(seed, setup, trace.into(), plant);
         for node in 0..world.setup.nodes {
             let mut clock = world.draw_clock();
             if plant == Some(Plant::ClockBeyondBound) {
@@ -324,20 +262,6 @@ impl World {
             world.nodes.push(created);
             let start = Duration::from_millis(world.random.u64(100..3_000));
             world.at(Moment::default() + start, Event::StartNode { node });
-        }
-        world.checkers.ends.election = world.setup.election;
-        if world.setup.replicas > 2 && world.setup.quality.loss_ppm == 0 {
-            // Time to notice the stall, to offer leadership, and to offer it again if the first
-            // server did not take it.
-            let timeout = world.setup.timing_bounds.detection_max;
-            let timeout = timeout.max(world.setup.timing.detection_timeout);
-            let gone_after = world.setup.disk_stall() * 6 + timeout * 3 + Duration::from_secs(1);
-            world.checkers.stalls.bounds = Some((world.setup.disk_stall(), gone_after));
-        }
-        let founding = crate::restart::initial(world.founders(), world.setup.has_witness);
-        world.checkers.memberships.begin(founding);
-        if world.setup.clocks == Clocks::BeyondBound {
-            world.checkers.excused = &REST_ON_CLOCKS;
         }
         for watcher in 0..WATCHERS {
             world.watchers.push(Watcher::default());
@@ -366,6 +290,104 @@ impl World {
         }
         let heal = Moment::default() + world.setup.faulty_for;
         world.at(heal, Event::Heal);
+        world
+    }
+
+    /// Builds a world with only its servers: no clients, no faults and no end.
+    pub(crate) fn with_servers(
+        seed: u64,
+        setup: Setup,
+        trace: Trace,
+        plant: Option<Plant>,
+    ) -> Self {
+        let mut random = fastrand::Rng::with_seed(seed ^ 0x3013);
+        let groups: Vec<GroupName> = (0..setup.groups)
+            .map(|at| format!("g{at:02}"))
+            .chain((0..setup.equal_groups).map(|at| format!("e{at:02}")))
+            .map(|name| GroupName::new(&name).expect("a short name"))
+            .collect();
+        let group_index = groups
+            .iter()
+            .cloned()
+            .enumerate()
+            .map(|(at, name)| (name, at))
+            .collect();
+        let mut world = Self {
+            now: Moment::default(),
+            queue: BinaryHeap::new(),
+            queue_seq: 0,
+            events_at_once: 0,
+            servers: Vec::new(),
+            nodes: Vec::new(),
+            callers: Vec::new(),
+            operator: Operator::default(),
+            resources: groups.iter().map(|_| Resource::default()).collect(),
+            groups,
+            group_index,
+            network: Network::new(setup.replicas, setup.nodes, setup.quality, random.u64(..)),
+            checkers: Checkers::default(),
+            trace,
+            stats: Stats {
+                seeds: 1,
+                ..Stats::default()
+            },
+            elections: Elections::default(),
+            calm: None,
+            plant,
+            violation: None,
+            over: false,
+            outputs: Vec::new(),
+            stream_next: 0,
+            // Starts anywhere, so that a run covers both ends of the windows that tell calls apart.
+            call_next: random.u64(..200_000),
+            watchers: Vec::new(),
+            key_watchers: Vec::new(),
+            piece_next: 0,
+            key_tag: 0,
+            kv_key: crate::caller::keys::GROUPS,
+            loose_sessions: Vec::new(),
+            shared_groups: Default::default(),
+            cuts: Vec::new(),
+            cut_winner: None,
+            snapshot_cuts: Vec::new(),
+            old_disks: Vec::new(),
+            forger: Forger::default(),
+            quiet_until: Moment::default(),
+            tap: None,
+            setup,
+            random,
+        };
+        for server in 0..world.setup.replicas {
+            let mut clock = world.draw_clock();
+            if plant == Some(Plant::ServersCountSlowly) {
+                clock.set_rate(Moment::default(), -500_000);
+            }
+            let seed = world.random.u64(..);
+            let mut created = Server::new(server, clock, seed);
+            if world.setup.older.contains(&server) {
+                created.level_max = world.setup.older_level;
+            }
+            world.servers.push(created);
+            // The spares start when they are added.
+            if server < world.founders() {
+                world.at(Moment::default(), Event::Restart { server });
+            }
+        }
+        world.checkers.full = FullLog::new(State::new(), world.setup.digest_rarity);
+        world.checkers.ends.election = world.setup.election;
+        if world.setup.replicas > 2 && world.setup.quality.loss_ppm == 0 {
+            // Time to notice the stall, to offer leadership, and to offer it again if the first
+            // server did not take it.
+            let timeout = world.setup.timing_bounds.detection_max;
+            let timeout = timeout.max(world.setup.timing.detection_timeout);
+            let gone_after = world.setup.disk_stall() * 6 + timeout * 3 + Duration::from_secs(1);
+            world.checkers.stalls.bounds = Some((world.setup.disk_stall(), gone_after));
+        }
+        let founding = crate::restart::initial(world.founders(), world.setup.has_witness);
+        world.checkers.memberships.begin(founding);
+        if world.setup.clocks == Clocks::BeyondBound {
+            world.checkers.excused = &REST_ON_CLOCKS;
+        }
         world
     }
 
@@ -417,24 +439,35 @@ impl World {
     /// Runs until the end or the first violation.
     #[must_use]
     pub fn run(mut self) -> Ended {
-        let mut still = 0_u64;
-        while self.violation.is_none() && !self.over {
-            let Some(Reverse(Scheduled { at, event, .. })) = self.queue.pop() else {
-                break;
-            };
-            still = if at == self.now { still + 1 } else { 0 };
-            self.now = at;
-            self.stats.events += 1;
-            self.handle(event);
-            if still > EVENTS_AT_ONCE_MAX {
-                self.judge(Err(Violation {
-                    checker: "progress",
-                    guarantee: "7: the service goes on",
-                    what: format!("{still} events happened without any time passing"),
-                }));
-            }
-        }
+        while self.violation.is_none() && !self.over && self.handle_next(Moment::NEVER) {}
         self.finish()
+    }
+
+    /// Handles the next event, if it is due by `until`. Returns whether there was one.
+    pub(crate) fn handle_next(&mut self, until: Moment) -> bool {
+        let due = self.queue.peek_mut().filter(|next| next.0.at <= until);
+        let Some(Reverse(Scheduled { at, event, .. })) = due.map(PeekMut::pop) else {
+            return false;
+        };
+        self.events_at_once = if at == self.now {
+            self.events_at_once + 1
+        } else {
+            0
+        };
+        self.now = at;
+        self.stats.events += 1;
+        self.handle(event);
+        if self.events_at_once > EVENTS_AT_ONCE_MAX {
+            self.judge(Err(Violation {
+                checker: "progress",
+                guarantee: "7: the service goes on",
+                what: format!(
+                    "{} events happened without any time passing",
+                    self.events_at_once
+                ),
+            }));
+        }
+        true
     }
 
     fn finish(mut self) -> Ended {

@@ -27,21 +27,32 @@ pub struct Committed {
 /// The log that all replicas must have.
 #[derive(Debug, Default)]
 pub struct Log {
+    /// The index before the first entry.
+    base: LogIndex,
     entries: Vec<Committed>,
 }
 
 impl Log {
+    /// The log of a cluster that is restored from a snapshot at this index.
+    #[must_use]
+    pub fn after(base: LogIndex) -> Self {
+        Self {
+            base,
+            entries: Vec::new(),
+        }
+    }
+
     /// A committed entry.
     #[must_use]
     pub fn get(&self, index: LogIndex) -> Option<&Committed> {
-        let at = usize::try_from(index.0).ok()?.checked_sub(1)?;
+        let at = usize::try_from(index.0.checked_sub(self.base.0 + 1)?).ok()?;
         self.entries.get(at)
     }
 
     /// The last committed index that any server has applied.
     #[must_use]
     pub fn last(&self) -> LogIndex {
-        LogIndex(self.entries.len() as u64)
+        LogIndex(self.base.0 + self.entries.len() as u64)
     }
 
     /// A server applied an entry. Returns whether it was the first to do so.

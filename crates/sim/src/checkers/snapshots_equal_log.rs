@@ -17,15 +17,34 @@ use super::Violation;
 const DIGEST_EVERY: u64 = 16;
 
 /// The state of the whole log.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct FullLog {
     state: State,
+    digest_every: u64,
     digests: BTreeMap<LogIndex, u64>,
     /// States from disks that were compared.
     pub checked: u64,
 }
 
+impl Default for FullLog {
+    fn default() -> Self {
+        Self::new(State::new(), 1)
+    }
+}
+
 impl FullLog {
+    /// The log of a cluster that starts with this state. Digests are `rarity` times rarer than
+    /// usual.
+    #[must_use]
+    pub fn new(state: State, rarity: u32) -> Self {
+        Self {
+            state,
+            digest_every: DIGEST_EVERY * u64::from(rarity),
+            digests: BTreeMap::new(),
+            checked: 0,
+        }
+    }
+
     /// Applies a committed entry. Returns the outcome of its command, if it has one.
     ///
     /// # Errors
@@ -50,7 +69,7 @@ impl FullLog {
                 apply_configuration(&mut self.state, logged, configuration, &mut events);
             }
         }
-        if entry.index.0.is_multiple_of(DIGEST_EVERY) {
+        if entry.index.0.is_multiple_of(self.digest_every) {
             self.digests.insert(entry.index, self.state.digest());
         }
         let (revision, cluster_time) = (self.state.revision(), self.state.cluster_time());

@@ -15,7 +15,7 @@ use quorate_types::{
 
 use super::checker::two_owners;
 use super::log::{Change, Entry, Log, Write};
-use super::{Event, TTL_MS, World};
+use super::{Client, Event, TTL_MS, World};
 use crate::checkers::Verdict;
 
 /// Writes go to this many slots, so that each gets several.
@@ -117,10 +117,6 @@ impl Node {
             stream: 0,
             process: Process::default(),
         }
-    }
-
-    pub(super) fn session(&self) -> Option<SessionKey> {
-        self.process.session
     }
 
     pub(super) fn kill(&mut self) {
@@ -243,7 +239,7 @@ impl World {
                     ttl_ms: TTL_MS,
                     node: Some(spec),
                 };
-                let event = Event::Command(Box::new(open), Some((index, node.life)));
+                let event = Event::Command(Client::Opening(index, node.life), Box::new(open));
                 self.after(delay_ms, event);
             }
             return;
@@ -252,7 +248,7 @@ impl World {
         if node.process.stream_ms.is_none() || node.process.lease.needs_resync() {
             node.break_stream();
             node.process.stream_ms = Some(0);
-            let state = &self.backbone.state;
+            let state = self.cluster.state();
             let standing = quorate_coord::DirectiveCursor::new(session).start(state);
             let message = standing.map_or(Message::Gone, |it| {
                 Message::Standing(it, state.replica_standing(session.id))
@@ -353,7 +349,7 @@ impl World {
     pub(super) fn on_message(&mut self, index: usize, life: u32, message: Message) -> Verdict {
         let node = &mut self.nodes[index];
         if let Message::KeepAlive(session, seq) = message {
-            self.on_keep_alive(session, seq);
+            self.cluster.keep_alive(Client::Node(index), session, seq);
             return Ok(());
         }
         if node.life != life {
@@ -622,9 +618,15 @@ impl World {
             delay_ms = self.delay_ms().max(delay_ms);
             if !self.is_calm() && self.random.u8(..20) == 0 {
                 let late_ms = self.random.u64(..3_000);
-                self.after(late_ms, Event::Command(Box::new(command.clone()), None));
+                self.after(
+                    late_ms,
+                    Event::Command(Client::Stray, Box::new(command.clone())),
+                );
             }
-            self.after(delay_ms, Event::Command(Box::new(command), None));
+            self.after(
+                delay_ms,
+                Event::Command(Client::Node(index), Box::new(command)),
+            );
         }
     }
 }

@@ -3,22 +3,24 @@
 
 use std::collections::BTreeSet;
 
-use quorate_coord::{Command, OperationCommand, Reply};
+use quorate_coord::{Command, OperationCommand};
 use quorate_types::{
     NodeHealth, OperationLimits, OperationOrder, OperationPacing, OperationPlan, OperationStage,
     OperationStep, SessionKey, StepCondition, StepOrder, StepOutcome, StepPlace,
 };
 
 use super::log::Log;
-use super::{CALM_MS, Event, FAULTY_MS, TTL_MS, World};
+use super::{CALM_MS, Client, Event, FAULTY_MS, TTL_MS, World};
 use crate::checkers::{Verdict, Violation};
 
 const TICK_MS: u64 = 50;
+const KEEP_ALIVE_MS: u64 = 3 * TICK_MS;
 /// After this the last fault is over and known.
 const QUIET_FROM_MS: u64 = FAULTY_MS + 6 * TTL_MS;
 
+#[derive(Default)]
 pub(super) struct Agent {
-    session: SessionKey,
+    session: Option<SessionKey>,
     /// Its order, and when the command runs.
     due: Option<(StepOrder, u64)>,
 }
@@ -33,38 +35,59 @@ fn broken(checker: &'static str, what: String) -> Violation {
 
 impl World {
     pub(super) fn start_agents(&mut self) {
-        for index in 0..self.nodes.len() {
-            let open = Command::OpenSession {
-                ttl_ms: TTL_MS,
-                node: None,
-            };
-            let Ok(Reply::SessionOpened { session, .. }) = self.apply(open) else {
-                unreachable!("any client may open a session");
-            };
-            let offer = OperationCommand::Offer {
-                session,
-                node: self.nodes[index].name.clone(),
-                labels: Default::default(),
-                commands: ["restart", "wipe"].map(str::to_owned).into(),
-                health: NodeHealth::Unchecked,
-                service_start: Default::default(),
-                seq: 1,
-            };
-            self.apply(Command::Operations(offer))
-                .expect("a live session");
-            self.agents.push(Agent { session, due: None });
-        }
+        self.agents.resize_with(self.nodes.len(), Agent::default);
         self.after(0, Event::AgentsTick);
+    }
+
+    /// An agent has got a session.
+    pub(super) fn offer_steps(&mut self, index: usize, session: SessionKey) {
+        self.agents[index].session = Some(session);
+        let offer = OperationCommand::Offer {
+            session,
+            node: self.nodes[index].name.clone(),
+            labels: Default::default(),
+            commands: ["restart", "wipe"].map(str::to_owned).into(),
+            health: NodeHealth::Unchecked,
+            service_start: Default::default(),
+            seq: 1,
+        };
+        self.cluster
+            .propose_valid(Client::Agent(index), Command::Operations(offer));
+    }
+
+    /// An agent's session, unless the agent waits for the servers. Keeps it alive, or opens one.
+    fn keep_agent_session(&mut self, index: usize) -> Option<SessionKey> {
+        let (client, state) = (Client::Agent(index), self.cluster.state());
+        let session = self.agents[index].session;
+        let session = session.filter(|key| state.session(key.id).is_some());
+        let is_idle = self.cluster.is_idle(client);
+        match session {
+            Some(session) if self.now_ms.is_multiple_of(KEEP_ALIVE_MS) => {
+                self.cluster.keep_alive(client, session, self.now_ms);
+            }
+            None if is_idle => {
+                let open = Command::OpenSession {
+                    ttl_ms: TTL_MS,
+                    node: None,
+                };
+                self.cluster.propose_valid(client, open);
+            }
+            _ => {}
+        }
+        session.filter(|_| is_idle)
     }
 
     pub(super) fn on_agents_tick(&mut self) -> Verdict {
         self.after(TICK_MS, Event::AgentsTick);
-        self.steer_operations();
+        if self.cluster.is_idle(Client::Operator) {
+            self.steer_operations();
+        }
         for index in 0..self.agents.len() {
-            let Agent { session, due } = &mut self.agents[index];
-            let (session, due) = (*session, due.take());
-            self.backbone.heard_ms.insert(session, self.now_ms);
-            let Some(order) = self.backbone.state.orders_for(session.id).pop() else {
+            let Some(session) = self.keep_agent_session(index) else {
+                continue;
+            };
+            let due = self.agents[index].due.take();
+            let Some(order) = self.cluster.state().orders_for(session.id).pop() else {
                 continue;
             };
             let due_ms = match due.filter(|(old, _)| *old == order) {
@@ -74,22 +97,21 @@ impl World {
             if due_ms > self.now_ms {
                 self.agents[index].due = Some((order, due_ms));
             } else {
-                self.run_step(index, &order)?;
+                self.run_step(index, session, &order)?;
             }
         }
         Ok(())
     }
 
     fn steer_operations(&mut self) {
-        let operations = self.backbone.state.operations();
+        let operations = self.cluster.state().operations();
         let running: Vec<_> = operations
             .filter(|(_, it)| !it.is_over)
             .map(|(number, it)| (number, it.paused.is_some()))
             .collect();
         for (operation, _) in running.iter().copied().filter(|(_, is_paused)| *is_paused) {
             let order = OperationOrder::Resume;
-            self.apply(Command::SteerOperation { operation, order })
-                .expect("no step fails");
+            self.order(Command::SteerOperation { operation, order });
         }
         if running.len() < 2 && !self.is_calm() && self.random.u8(..40) == 0 {
             self.start_operation();
@@ -99,7 +121,7 @@ impl World {
     fn start_operation(&mut self) {
         let run = self.random.choice(["restart", "wipe", "wipe"]);
         // Without a drain, a shard's only replica may be taken.
-        let has_spares = (self.backbone.state.shards()).all(|(_, it)| it.replicas.len() > 1);
+        let has_spares = (self.cluster.state().shards()).all(|(_, it)| it.replicas.len() > 1);
         let after = match self.random.u8(..3) {
             0 if has_spares => StepCondition::Nothing,
             _ => StepCondition::Drained,
@@ -126,12 +148,11 @@ impl World {
             },
         };
         let start = OperationCommand::Start(Box::new((plan, OperationPacing::default())));
-        self.apply(Command::Operations(start))
-            .expect("the plan is valid");
+        self.order(Command::Operations(start));
     }
 
     /// Kills a node, and reports success before it is back.
-    fn run_step(&mut self, index: usize, order: &StepOrder) -> Verdict {
+    fn run_step(&mut self, index: usize, session: SessionKey, order: &StepOrder) -> Verdict {
         self.trace(|| format!("STEP {} of n{index}", order.run));
         if self.now_ms >= QUIET_FROM_MS {
             self.check_others_are_up(index)?;
@@ -155,20 +176,20 @@ impl World {
             self.count("nodes restarted by steps");
         }
         let end = OperationCommand::EndStep {
-            session: self.agents[index].session,
+            session,
             operation: order.operation,
             step: order.step,
             attempt: order.attempt,
             report: Box::new(StepOutcome::Done.into()),
         };
-        self.apply(Command::Operations(end))
-            .expect("the order is current");
+        self.cluster
+            .propose(Client::Agent(index), Command::Operations(end));
         Ok(())
     }
 
     /// Without faults, most copies of each shard stay up. Of two, one does.
     fn check_others_are_up(&self, index: usize) -> Verdict {
-        let state = &self.backbone.state;
+        let state = self.cluster.state();
         let (_, set) = state.shard_sets().next().expect("it is never deleted");
         for (name, _) in state.shards() {
             let key = self.key_of(name);
@@ -189,7 +210,7 @@ impl World {
 
     /// Asked once all shards are whole.
     pub(super) fn are_operations_over(&self) -> Result<bool, Violation> {
-        let state = &self.backbone.state;
+        let state = self.cluster.state();
         match state.operations().find(|(_, it)| !it.is_over) {
             None => Ok(true),
             Some(_) if self.now_ms < FAULTY_MS + CALM_MS => Ok(false),

@@ -1,14 +1,14 @@
 //! Faults and orders, and after them the wait until all shards are whole.
 
-use quorate_coord::{Command, ShardCommand};
+use quorate_coord::{Command, ShardCommand, State};
 use quorate_types::{
-    ElectionPolicy, GroupSpec, NodeAdmission, OverduePolicy, ShardKey, ShardOrder, ShardSpec,
-    TransferMode,
+    ElectionPolicy, GroupName, GroupSpec, NodeAdmission, OverduePolicy, ShardKey, ShardOrder,
+    ShardSpec, TransferMode,
 };
 
 use super::log::Log;
 use super::node::Faults;
-use super::{CALM_MS, Event, FAULTY_MS, TTL_MS, World, set};
+use super::{CALM_MS, Client, Event, FAULTY_MS, TTL_MS, World, set};
 use crate::checkers::{Verdict, Violation};
 
 /// How long an operator waits for missing nodes before accepting a loss.
@@ -54,7 +54,7 @@ impl World {
             self.strike();
         } else if let Some(order) = self.draw_order() {
             // Many do not fit.
-            let _ = self.apply(order);
+            self.cluster.propose(Client::Operator, order);
         }
     }
 
@@ -63,6 +63,7 @@ impl World {
         let until_ms = self.now_ms + self.random.u64(..4 * TTL_MS);
         let choice = self.random.u8(..12);
         self.trace(|| format!("FAULT {choice} of n{index} until {until_ms}"));
+        let may_restore = self.restores && !self.is_restored();
         let node = &mut self.nodes[index];
         match choice {
             0 | 1 => {
@@ -82,19 +83,14 @@ impl World {
                 node.break_stream();
             }
             7 => node.break_stream(),
-            8 | 9 if self.restores && !self.backbone.is_restored => {
-                match self.backbone.snapshot.take() {
-                    Some(snapshot) => self.restore(snapshot),
-                    None => self.backbone.snapshot = Some(self.backbone.state.clone()),
-                }
-            }
+            8 | 9 if may_restore => self.back_up_or_restore(),
             _ => node.faults.isolated_ms = until_ms,
         }
     }
 
     fn draw_order(&mut self) -> Option<Command> {
-        let spec = self.draw_spec();
-        let (random, state) = (&mut self.random, &self.backbone.state);
+        let (spec, is_restored) = (self.draw_spec(), self.is_restored());
+        let (random, state) = (&mut self.random, self.cluster.state());
         let shards: Vec<_> = state.shards().collect();
         let (name, found) = *random.choice(&shards)?;
         let (shard, node) = (name.clone(), random.choice(&self.nodes)?.name.clone());
@@ -112,7 +108,7 @@ impl World {
             9 => ShardOrder::Drain { node },
             10 | 11 => ShardOrder::Fill { node },
             12 => ShardOrder::Change { set: set(), spec },
-            13 if !self.backbone.is_restored => ShardOrder::Rebalance { set: set() },
+            13 if !is_restored => ShardOrder::Rebalance { set: set() },
             13..17 => {
                 use NodeAdmission::{Cordoned, Draining, Open};
                 let admission = random.choice([Open, Open, Open, Open, Cordoned, Draining])?;
@@ -146,7 +142,7 @@ impl World {
                 frozen_ms,
                 ..Faults::default()
             };
-            let (node, state) = (self.nodes[index].name.clone(), &self.backbone.state);
+            let (node, state) = (self.nodes[index].name.clone(), self.cluster.state().clone());
             let is_drained = state
                 .shard_hosts()
                 .any(|(name, it)| *name == node && it.is_drained);
@@ -155,19 +151,17 @@ impl World {
                 && (state.node(&node)).is_some_and(|it| it.admission != NodeAdmission::Open)
             {
                 let (node, admission) = (node.clone(), NodeAdmission::Open);
-                self.apply(Command::AdmitNode { node, admission })
-                    .expect("the node is known");
+                self.order(Command::AdmitNode { node, admission });
             }
             if is_drained {
                 let order = ShardOrder::Fill { node };
-                self.apply(Command::SteerShards { order })
-                    .expect("the host is known");
+                self.order(Command::SteerShards { order });
             }
         }
         if self.now_ms < FAULTY_MS + ACCEPT_AFTER_MS {
             return Ok(false);
         }
-        self.accept_losses()?;
+        self.accept_losses();
         match self.find_unfinished() {
             None => self.are_operations_over(),
             Some(_) if self.now_ms < FAULTY_MS + CALM_MS => Ok(false),
@@ -180,58 +174,63 @@ impl World {
     }
 
     /// Only wiped disks and restores excuse a group that stays blocked.
-    fn accept_losses(&mut self) -> Verdict {
-        let is_restored = self.backbone.is_restored;
+    fn accept_losses(&mut self) {
+        let is_restored = self.is_restored();
         if !is_restored && !self.counts.contains_key("disks wiped") {
-            return Ok(());
+            return;
         }
-        let blocked = self
-            .backbone
-            .state
-            .blocked_groups(&set())
-            .expect("the set exists");
-        for it in blocked {
-            let state = &self.backbone.state;
+        let state = self.cluster.state().clone();
+        for blocked in state.blocked_groups(&set()).expect("the set exists") {
             let tenure = state
-                .group(&it.group)
+                .group(&blocked.group)
                 .and_then(|group| group.tenure.as_ref());
-            if tenure.is_none_or(|tenure| tenure.asked.values().any(Option::is_none)) {
-                continue;
-            }
-            let (name, seen) = (it.group.clone(), state.revision());
-            if let Some((survivor, _)) = it.survivor
-                && self
-                    .apply(Command::Shards(ShardCommand::AcceptLoss { name, seen }))
-                    .is_ok()
-            {
-                self.count("losses accepted");
-                let slots = self
-                    .backbone
-                    .state
-                    .shard(&it.group)
-                    .expect("it was blocked")
-                    .slots;
-                let key = self.key_of(&it.group);
-                let node = self.nodes.iter().find(|node| node.name == survivor);
-                let kept = node.and_then(|node| node.disk.get(&key)).map(Log::writes);
-                self.checker
-                    .on_loss_accepted(slots, &kept.unwrap_or_default(), is_restored)?;
+            let all_answered =
+                tenure.is_some_and(|tenure| tenure.asked.values().all(Option::is_some));
+            if all_answered && blocked.survivor.is_some() {
+                let (name, seen) = (blocked.group, state.revision());
+                let accept = Command::Shards(ShardCommand::AcceptLoss { name, seen });
+                self.cluster.propose(Client::Operator, accept);
             }
         }
-        let state = &self.backbone.state;
         let is_led = |(name, _)| state.group(name).is_some_and(|it| it.phase.is_believed());
         if is_restored && state.shards().all(is_led) && !self.counts.contains_key("restores ended")
         {
             self.count("restores ended");
             let order = ShardOrder::Rebalance { set: set() };
-            self.apply(Command::SteerShards { order })
-                .expect("the set exists");
+            self.order(Command::SteerShards { order });
         }
-        Ok(())
     }
 
-    pub(super) fn key_of(&self, shard: &quorate_types::GroupName) -> ShardKey {
-        let membership = self.backbone.state.membership(shard);
+    /// Tells the checker which writes the survivor has. `before` is the state in which the shard
+    /// was blocked.
+    pub(super) fn on_loss_accepted(&mut self, shard: &GroupName, before: &State) -> Verdict {
+        self.count("losses accepted");
+        let blocked = before.blocked_groups(&set()).expect("the set exists");
+        let blocked = blocked.into_iter().find(|blocked| blocked.group == *shard);
+        let (survivor, _) = blocked
+            .and_then(|blocked| blocked.survivor)
+            .expect("it had a survivor");
+        let slots = self
+            .cluster
+            .state()
+            .shard(shard)
+            .expect("it was blocked")
+            .slots;
+        let key = self.key_of(shard);
+        let node = self.nodes.iter().find(|node| node.name == survivor);
+        let kept = node.and_then(|node| node.disk.get(&key)).map(Log::writes);
+        let is_restored = self.is_restored();
+        self.checker
+            .on_loss_accepted(slots, &kept.unwrap_or_default(), is_restored)
+    }
+
+    /// Gives an order that must be accepted.
+    pub(super) fn order(&mut self, command: Command) {
+        self.cluster.propose_valid(Client::Operator, command);
+    }
+
+    pub(super) fn key_of(&self, shard: &GroupName) -> ShardKey {
+        let membership = self.cluster.state().membership(shard);
         ShardKey {
             name: shard.clone(),
             id: membership.expect("the set has replica sets").id,
@@ -239,7 +238,7 @@ impl World {
     }
 
     fn find_unfinished(&self) -> Option<String> {
-        let state = &self.backbone.state;
+        let state = self.cluster.state();
         let (_, found) = state.shard_sets().next()?;
         state.shards().find_map(|(name, shard)| {
             let key = self.key_of(name);
