@@ -1,14 +1,14 @@
 //! A small world of replicated databases under their agents
 //! (docs/internals/simulation.md#databases).
 //!
-//! It runs the shipping state machine, planners and `Manager`, around a model of Redis with the
-//! fence. The checks read only that model.
+//! It runs the shipping `Manager` against a `Cluster`, around a model of Redis with the fence. The
+//! checks read only that model.
 
 mod agent;
-mod backbone;
 mod faults;
 mod merges;
 mod redis;
+mod servers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,9 +17,9 @@ use quorate_failover::{Question, Status, Stored};
 use quorate_types::{NodeName, Time};
 
 use self::agent::Agent;
-use self::backbone::Backbone;
 use self::redis::{Mode, Redis};
 use crate::checkers::{Verdict, Violation};
+use crate::cluster::{Cluster, LEADER_CHANGES, Settings};
 use crate::stores::Counts;
 
 const HOSTS: usize = 4;
@@ -32,7 +32,9 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 13] = [
+pub const EXPECTED: [&str; 15] = [
+    LEADER_CHANGES,
+    "new leading servers during a failover or switch",
     "tails saved",
     "writes merged",
     "writes held",
@@ -59,6 +61,13 @@ enum Weather {
     Rough,
     /// Any number of losses. The set may stay without a primary.
     Ruinous,
+}
+
+/// A caller of the servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Client {
+    Agent(usize),
+    Operator,
 }
 
 struct Host {
@@ -98,7 +107,9 @@ struct World {
     hosts: Vec<Host>,
     /// A database that is going to hang, and when.
     stall: Option<(usize, u64)>,
-    backbone: Backbone,
+    cluster: Cluster<Client>,
+    /// Until when the servers were last ordered to have no quorum.
+    away_until_ms: u64,
     /// When each arrives, from where, and where.
     messages: Vec<(u64, usize, usize, Message)>,
     /// Until when each link is cut.
@@ -136,7 +147,13 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         },
         random,
         now_ms: 0,
-        backbone: Backbone::default(),
+        cluster: Cluster::new(Settings {
+            seed,
+            ttl_ms: TTL_MS,
+            faulty_ms: FAULTY_MS,
+            traces,
+        }),
+        away_until_ms: 0,
         messages: Vec::new(),
         cuts: BTreeMap::new(),
         confirmed: BTreeSet::new(),
@@ -155,11 +172,13 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
 
 impl World {
     fn play(&mut self) -> Verdict {
-        self.found_set();
+        self.found_set()?;
         while self.now_ms < FAULTY_MS.end + CALM_MS {
             self.now_ms += TICK_MS;
+            while let Some(notice) = self.cluster.next(self.now_ms, &mut self.counts)? {
+                self.on_notice(notice);
+            }
             self.inflict_faults();
-            self.tick_backbone();
             self.deliver_messages();
             for at in 0..HOSTS {
                 self.tick_redis(at);
@@ -240,7 +259,7 @@ impl World {
             if self.weather == Weather::Switches {
                 self.confirmed.insert(id);
             }
-            if self.backbone.away_until_ms > self.now_ms + TTL_MS {
+            if self.away_until_ms > self.now_ms + TTL_MS {
                 self.count("writes without the servers");
             }
         }
@@ -256,12 +275,8 @@ impl World {
     }
 
     fn is_linked(&self, a: usize, b: usize) -> bool {
-        let is_away = a.max(b) == SERVERS && self.now_ms < self.backbone.away_until_ms;
-        !is_away
-            && self
-                .cuts
-                .get(&(a.min(b), a.max(b)))
-                .is_none_or(|until| *until <= self.now_ms)
+        let cut_until = self.cuts.get(&(a.min(b), a.max(b)));
+        cut_until.is_none_or(|until| *until <= self.now_ms)
     }
 
     /// When something that is sent now arrives. Some things take longer than a lease.

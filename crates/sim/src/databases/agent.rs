@@ -3,28 +3,29 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use quorate_coord::{Command, NodeSpec, Reply, ShardCommand};
+use quorate_coord::{Command, NodeSpec, ShardCommand};
 use quorate_failover::{Manager, Order, Outage, Output, Settings, View};
 use quorate_types::{
     ContractVersion, DirectiveKind, FencingToken, ReplicaDirective, Report, SessionKey, TenureId,
     Time,
 };
 
-use super::backbone::set;
-use super::{HOSTS, Message, SERVERS, TTL_MS, World};
+use super::servers::set;
+use super::{Client, HOSTS, Message, SERVERS, TTL_MS, World};
 
 pub(super) enum Directive {
     Tenure(TenureId, DirectiveKind),
     Replica(ReplicaDirective),
 }
 
-pub(super) struct Session {
-    pub(super) key: SessionKey,
+struct Session {
+    key: SessionKey,
     /// What is on its way down and up, each with its arrival.
-    pub(super) down: VecDeque<(u64, Directive)>,
+    down: VecDeque<(u64, Directive)>,
     up: VecDeque<(u64, Command)>,
     lease: Time,
-    kept_alive_ms: u64,
+    /// The lease of the newest answer to a keep-alive. It is behind the directives in `down`.
+    next_lease: Option<Time>,
     /// The tenure that it holds, and whether its lease counts.
     held: Option<(TenureId, FencingToken, bool)>,
 }
@@ -33,7 +34,11 @@ pub(super) struct Agent {
     life: u64,
     pub(super) frozen_until_ms: u64,
     manager: Manager,
-    pub(super) session: Option<Session>,
+    session: Option<Session>,
+    /// When it last sent a keep-alive, or without a session a read.
+    asked_ms: u64,
+    /// Whether the servers have answered since it last looked.
+    has_answer: bool,
     /// The driver's order, and when the database gets it.
     order: Option<(u64, Order)>,
     /// The run that the driver is connected to.
@@ -43,6 +48,7 @@ pub(super) struct Agent {
 impl World {
     /// Replaces a host's agent, which starts at the given time.
     pub(super) fn restart_agent(&mut self, at: usize, start_ms: u64) {
+        self.cluster.disconnect(Client::Agent(at));
         let (life, host) = (self.new_id(), &mut self.hosts[at]);
         let settings = Settings {
             node: host.name.clone(),
@@ -57,6 +63,8 @@ impl World {
             frozen_until_ms: start_ms,
             manager,
             session: None,
+            asked_ms: 0,
+            has_answer: false,
             order: None,
             run: 0,
         });
@@ -64,7 +72,7 @@ impl World {
 
     /// Whether the last loss is repaired, as an operator would see it.
     pub(super) fn has_all_votes(&self) -> bool {
-        let members = self.backbone.members();
+        let members = self.members();
         let mut hosts = self.hosts.iter().filter(|it| members.contains(&it.name));
         hosts.all(|host| {
             let view = host
@@ -197,9 +205,9 @@ impl World {
         {
             agent.manager.on_unassigned(now);
             if self.is_linked(at, SERVERS) {
-                drop(self.apply(Command::CloseSession {
-                    session: session.key,
-                }));
+                let session = session.key;
+                self.cluster
+                    .propose(Client::Agent(at), Command::CloseSession { session });
             }
         }
     }
@@ -259,62 +267,100 @@ impl World {
             contract_min: ContractVersion(1),
             contract_max: ContractVersion(1),
         });
-        let Ok(Reply::SessionOpened { session: key, .. }) = self.apply(Command::OpenSession {
-            ttl_ms: TTL_MS,
-            node,
-        }) else {
-            return;
-        };
-        let (down, up) = Default::default();
-        self.agent(at).session = Some(Session {
-            key,
-            down,
-            up,
-            lease: Time::ZERO,
-            kept_alive_ms: 0,
-            held: None,
-        });
+        let ttl_ms = TTL_MS;
+        self.cluster
+            .propose(Client::Agent(at), Command::OpenSession { ttl_ms, node });
+    }
+
+    pub(super) fn on_opened(&mut self, at: usize, key: SessionKey) {
         let host = ShardCommand::HostReplicas {
             session: key,
             set: set(),
             stored: Vec::new(),
         };
-        self.apply(Command::Shards(host)).expect("the set exists");
+        let (now_ms, agent) = (self.now_ms, self.agent(at));
+        agent.asked_ms = 0;
+        agent.session = Some(Session {
+            key,
+            down: VecDeque::new(),
+            up: [(now_ms, Command::Shards(host))].into(),
+            lease: Time::ZERO,
+            next_lease: None,
+            held: None,
+        });
+    }
+
+    /// A keep-alive is answered. Its number is the time at which it was sent.
+    pub(super) fn on_kept_alive(&mut self, at: usize, key: SessionKey, sent_ms: u64) {
+        let lease = self.hosts[at].time(sent_ms) + Duration::from_millis(TTL_MS * 99 / 100);
+        let agent = self.agent(at);
+        agent.has_answer = true;
+        if let Some(session) = agent.session.as_mut().filter(|session| session.key == key) {
+            session.next_lease = session.next_lease.max(Some(lease));
+        }
+    }
+
+    pub(super) fn on_read(&mut self, at: usize) {
+        self.agent(at).has_answer = true;
+    }
+
+    pub(super) fn send_down(&mut self, to: SessionKey, directive: Directive) {
+        let arrival_ms = self.arrival_ms();
+        let agents = self.hosts.iter_mut().filter_map(|host| host.agent.as_mut());
+        let mut sessions = agents.filter_map(|agent| agent.session.as_mut());
+        if let Some(session) = sessions.find(|session| session.key == to) {
+            session.down.push_back((arrival_ms, directive));
+        }
     }
 
     fn tick_session(&mut self, at: usize) {
         let (now_ms, now) = (self.now_ms, self.hosts[at].time(self.now_ms));
-        self.agent(at).manager.on_contact(now);
-        let Some(key) = self.agent(at).session.as_ref().map(|it| it.key) else {
-            if self.agent(at).manager.wants_session(now)
-                && self.backbone.is_free(&self.hosts[at].name)
-            {
+        let (client, host) = (Client::Agent(at), &mut self.hosts[at]);
+        let agent = host
+            .agent
+            .as_mut()
+            .expect("each host has one from the start");
+        if std::mem::take(&mut agent.has_answer) {
+            agent.manager.on_contact(now);
+        }
+        let (state, is_due) = (self.cluster.state(), now_ms >= agent.asked_ms + TTL_MS / 4);
+        let Some(session) = &mut agent.session else {
+            let is_free = (state.node(&host.name)).is_none_or(|node| node.session.is_none());
+            if is_due {
+                agent.asked_ms = now_ms;
+                self.cluster.read(client);
+            }
+            if agent.manager.wants_session(now) && is_free && self.cluster.is_idle(client) {
                 self.open_session(at);
             }
             return;
         };
-        let (lives, agent) = (self.backbone.heard_ms.contains_key(&key), self.agent(at));
-        let Some(session) = agent.session.as_mut().filter(|_| lives) else {
+        if state.session(session.key.id).is_none() {
             agent.session = None;
             agent.manager.on_session_lost(now);
             return self.step(at);
-        };
+        }
         let command = session.up.pop_front_if(|(due_ms, _)| *due_ms <= now_ms);
         let directive = session.down.pop_front_if(|(due_ms, _)| *due_ms <= now_ms);
         // As in the SDK, an answer counts only once all earlier directives are known.
-        if session.down.is_empty()
-            && directive.is_none()
-            && now_ms >= session.kept_alive_ms + TTL_MS / 4
-        {
-            (session.kept_alive_ms, session.lease) =
-                (now_ms, now + Duration::from_millis(TTL_MS * 99 / 100));
-            self.backbone.heard_ms.insert(key, now_ms);
+        if session.down.is_empty() && directive.is_none() {
+            session.lease = session
+                .lease
+                .max(session.next_lease.take().unwrap_or(Time::ZERO));
+            if is_due {
+                agent.asked_ms = now_ms;
+                self.cluster.keep_alive(client, session.key, now_ms);
+            }
         }
-        if let Some((_, command)) = command {
-            drop(self.apply(command));
+        match command {
+            Some((_, host @ Command::Shards(ShardCommand::HostReplicas { .. }))) => {
+                self.cluster.propose_valid(client, host);
+            }
+            Some((_, report)) => self.cluster.propose(client, report),
+            None => {}
         }
         if let Some((_, directive)) = directive {
-            self.agent(at).on_directive(now, directive);
+            agent.on_directive(now, directive);
             self.step(at);
         }
     }

@@ -4,14 +4,14 @@ use quorate_coord::Command;
 use quorate_failover::Stored;
 use quorate_types::{ShardOrder, TransferMode};
 
-use super::backbone::{set, shard, spec};
 use super::redis::Redis;
-use super::{FAULTY_MS, HOSTS, SERVERS, TTL_MS, Weather, World};
+use super::servers::{set, shard, spec};
+use super::{Client, FAULTY_MS, HOSTS, SERVERS, TTL_MS, Weather, World};
 
 impl World {
     /// Whether the set has its size, and all members replicate from a writable primary.
     pub(super) fn is_whole(&self) -> bool {
-        let (state, members) = (&self.backbone.state, self.backbone.members());
+        let (state, members) = (self.cluster.state(), self.members());
         let Some((primary, membership)) = self.writable().next().zip(state.membership(&shard()))
         else {
             return false;
@@ -59,7 +59,7 @@ impl World {
         };
         self.trace(|| format!("FAULT {fault} at n{at} until {until_ms}"));
         match fault {
-            0 => self.backbone.away_until_ms = until_ms,
+            0 => self.stop_servers(until_ms),
             1 => self.switch(TransferMode::Handover),
             2 => self.switch(TransferMode::Force),
             3 => self.resize(at),
@@ -82,6 +82,13 @@ impl World {
                 self.lose_data(at, until_ms);
             }
             _ => {}
+        }
+    }
+
+    fn stop_servers(&mut self, until_ms: u64) {
+        if self.away_until_ms <= self.now_ms {
+            self.away_until_ms = until_ms;
+            self.cluster.stop_until(until_ms);
         }
     }
 
@@ -148,25 +155,19 @@ impl World {
     }
 
     fn switch(&mut self, mode: TransferMode) {
-        if self.is_linked(SERVERS, SERVERS)
-            && self
-                .apply(Command::Transfer {
-                    group: shard(),
-                    to: None,
-                    mode,
-                })
-                .is_ok()
-        {
-            self.count("switches ordered");
+        if self.cluster.is_idle(Client::Operator) {
+            let (group, to) = (shard(), None);
+            self.cluster
+                .propose(Client::Operator, Command::Transfer { group, to, mode });
         }
     }
 
     /// Adds the spare, or removes a node.
     fn resize(&mut self, at: usize) {
-        if !self.is_whole() || !self.is_linked(SERVERS, SERVERS) {
+        if !self.is_whole() || !self.cluster.is_idle(Client::Operator) {
             return;
         }
-        let members = self.backbone.members();
+        let members = self.members();
         let spare = self.hosts.iter().find(|it| !members.contains(&it.name));
         let (first, replicas) = match spare.map(|it| it.name.clone()) {
             Some(node) => (ShardOrder::Fill { node }, HOSTS as u32),
@@ -184,7 +185,8 @@ impl World {
                 spec: spec(replicas),
             },
         ] {
-            drop(self.apply(Command::SteerShards { order }));
+            self.cluster
+                .propose(Client::Operator, Command::SteerShards { order });
         }
         self.count("sets resized");
     }

@@ -59,7 +59,7 @@ impl Merges {
 impl World {
     /// A node that has left the set does not know which history is final.
     pub(super) fn merges_are_done(&self) -> bool {
-        let has_left = |at: usize| !self.backbone.members().contains(&self.hosts[at].name);
+        let has_left = |at: usize| !self.members().contains(&self.hosts[at].name);
         self.merges
             .tails
             .iter()
