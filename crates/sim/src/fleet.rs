@@ -1,28 +1,27 @@
 //! A third world: operations over hosts whose real health the servers cannot see
 //! (docs/internals/simulation.md#fleet).
 //!
-//! It runs the shipping state machine and scheduler, in ticks. The backbone is one log that never
-//! fails. The checks look only at the hosts, and at what the operator was told and has decided.
+//! It runs against a `Cluster`, in ticks. The checks look only at the hosts, and at what the
+//! operator was told and has decided.
 
 mod host;
 mod operator;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use fastrand::Rng;
-use quorate_coord::{Command, FEATURE_LEVEL_MAX, Group, Outcome, PlanInput, State};
-use quorate_types::{
-    ClusterTime, ElectionPolicy, GroupName, GroupSpec, OperationNumber, SessionId, SessionKey,
-    Term, WallTime,
-};
+use quorate_coord::{Command, Group, State};
+use quorate_types::{ElectionPolicy, GroupName, GroupSpec, OperationNumber};
 
 use self::host::Host;
 use self::operator::Ordered;
 use crate::checkers::{Verdict, Violation};
-use crate::small_backbone::envelope;
+use crate::cluster::{Cluster, LEADER_CHANGES, Notice, Settings};
 use crate::stores::Counts;
 
 const TICK_MS: u64 = 100;
+/// Within a tick the hosts act one after the other, this far apart. The operator comes last.
+const TURN_MS: u64 = 10;
 const TTL_MS: u64 = 1_000;
 const FAULTY_MS: u64 = 60_000;
 /// How long operations may take to end after the faults. The operator acts only on paused ones.
@@ -33,7 +32,9 @@ const REST_MS: u64 = 60_000;
 const LEADERLESS_MS_MAX: u64 = 1_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 14] = [
+pub const EXPECTED: [&str; 16] = [
+    LEADER_CHANGES,
+    "new leading servers while a step runs",
     "services stopped by steps",
     "services stopped beside a failed one",
     "services stopped by an undo",
@@ -50,16 +51,19 @@ pub const EXPECTED: [&str; 14] = [
     "cancels during a handover",
 ];
 
+/// A caller of the servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Client {
+    Service(usize),
+    Agent(usize),
+    Operator,
+}
+
 struct World {
     random: Rng,
+    /// When the current tick began.
     now_ms: u64,
-    state: State,
-    /// When each session's last keep-alive arrived.
-    heard_ms: BTreeMap<SessionKey, u64>,
-    /// The keep-alive before that one, if any. The servers trust only this.
-    alive_ms: BTreeMap<SessionId, ClusterTime>,
-    /// Plans on their way to the log, with the time of their arrival.
-    plans: VecDeque<(u64, Vec<Command>)>,
+    cluster: Cluster<Client>,
     hosts: Vec<Host>,
     /// How the servers can learn of a service's failure. At least one is true.
     has_sessions: bool,
@@ -70,10 +74,12 @@ struct World {
     has_sidecars: bool,
     /// The answers that the freshest group demands; 1 stands for the default.
     answers_min: usize,
-    /// When the freshest group last had a leader.
-    led_ms: u64,
+    /// For how long the freshest group has had no leader, while the servers had one.
+    leaderless_ms: u64,
     /// Whether the operator's own transfer of the freshest group may be pending.
     has_transfer: bool,
+    /// Numbers the agents' offers.
+    offers: u64,
     ordered: BTreeMap<OperationNumber, Ordered>,
     counts: Counts,
     traces: bool,
@@ -103,14 +109,17 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         has_health: signs & 2 != 0,
         has_sidecars: signs == 3 && random.bool(),
         answers_min: 1,
-        led_ms: 0,
+        leaderless_ms: 0,
         has_transfer: false,
         random,
         now_ms: 0,
-        state: State::new(),
-        heard_ms: BTreeMap::new(),
-        alive_ms: BTreeMap::new(),
-        plans: VecDeque::new(),
+        cluster: Cluster::new(Settings {
+            seed,
+            ttl_ms: TTL_MS,
+            faulty_ms: TTL_MS..FAULTY_MS,
+            traces,
+        }),
+        offers: 0,
         ordered: BTreeMap::new(),
         counts: Counts::new(),
         traces,
@@ -122,7 +131,6 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
 
 impl World {
     fn play(&mut self) -> Verdict {
-        let level = FEATURE_LEVEL_MAX;
         let spec = GroupSpec {
             minimum_tenure_ms: 200,
             handover_deadline_ms: 4_000,
@@ -134,24 +142,30 @@ impl World {
         groups[1].1.policy = ElectionPolicy::Freshest {
             answers_min: (answers_min > 1).then_some(answers_min),
         };
-        for command in [
-            Command::RaiseFeatureLevel { level },
-            Command::CreateGroups { groups },
-        ] {
-            self.apply(command).expect("a valid command");
-        }
+        self.cluster
+            .found(Client::Operator, None, [Command::CreateGroups { groups }])?;
         let mut busy_ms = 0;
         while self.now_ms < FAULTY_MS + CALM_MS {
+            self.run_servers(self.now_ms + TICK_MS)?;
             self.now_ms += TICK_MS;
-            self.tick_backbone();
-            for at in 0..self.hosts.len() {
-                let before = self.state.clone();
-                self.tick_host(at)?;
-                self.check_successor(&before)?;
+            for host in &mut self.hosts {
+                host.restart_detection(self.now_ms, self.cluster.disturbed_ms());
             }
-            self.tick_operator()?;
+            if self.random.u8(..100) == 0 {
+                self.check_stored_operations();
+            }
+            let mut turn_ms = self.now_ms;
+            for at in 0..self.hosts.len() {
+                self.tick_host(at)?;
+                turn_ms += TURN_MS;
+                self.run_servers(turn_ms)?;
+            }
+            if self.cluster.is_idle(Client::Operator) {
+                self.tick_operator()?;
+            }
             self.check_leader()?;
-            if !self.is_calm() || !self.ordered.is_empty() {
+            let is_ordering = !self.cluster.is_idle(Client::Operator);
+            if !self.is_calm() || !self.ordered.is_empty() || is_ordering {
                 busy_ms = self.now_ms;
             } else if !self.has_sidecars || self.is_at_rest() {
                 return self.check_admissions();
@@ -160,7 +174,8 @@ impl World {
             }
         }
         let left: Vec<_> = self
-            .state
+            .cluster
+            .state()
             .operations()
             .filter(|(_, it)| !it.is_over)
             .collect();
@@ -168,7 +183,10 @@ impl World {
     }
 
     fn freshest(&self) -> &Group {
-        self.state.group(&groups()[1]).expect("it was created")
+        self.cluster
+            .state()
+            .group(&groups()[1])
+            .expect("it was created")
     }
 
     /// Whether the host of the highest priority leads the freshest group, and is to stay.
@@ -178,12 +196,25 @@ impl World {
 
     fn check_leader(&mut self) -> Verdict {
         if !self.has_sidecars || self.freshest().holder().is_some() {
-            self.led_ms = self.now_ms;
-        } else if self.now_ms > self.led_ms + LEADERLESS_MS_MAX {
-            let what = format!("no leader since {} ms", self.led_ms);
+            self.leaderless_ms = 0;
+        } else if self.cluster.disturbed_ms() + TICK_MS < self.now_ms {
+            self.leaderless_ms += TICK_MS;
+        }
+        if self.leaderless_ms > LEADERLESS_MS_MAX {
+            let what = format!("no leader for {} ms", self.leaderless_ms);
             return broken("steps_leave_a_leader", what);
         }
         Ok(())
+    }
+
+    /// The servers compare digests of the stored form, which cannot show what that leaves out.
+    fn check_stored_operations(&self) {
+        let bytes = postcard::to_extend(self.state(), Vec::new()).expect("plain data");
+        let loaded: State = postcard::from_bytes(&bytes).expect("a stored state loads");
+        assert!(
+            loaded.operations().eq(self.state().operations()),
+            "a snapshot lost something"
+        );
     }
 
     fn is_calm(&self) -> bool {
@@ -195,58 +226,26 @@ impl World {
         self.now_ms > TTL_MS && !self.is_calm() && self.random.u32(..one_in) == 0
     }
 
-    fn apply(&mut self, command: Command) -> Outcome {
-        let envelope = envelope(self.now_ms, ClusterTime(self.now_ms), command);
-        let index = self.state.applied().0.next();
-        let outcome = self.state.apply(index, Term(1), &envelope, &mut Vec::new());
-        crate::capture::applied(&self.state, &envelope);
-        if envelope.command != Command::Advance {
-            self.trace(|| format!("{:?} -> {outcome:?}", envelope.command));
-        }
-        outcome
+    fn state(&self) -> &State {
+        self.cluster.state()
     }
 
-    fn tick_backbone(&mut self) {
-        let now_ms = self.now_ms;
-        let silent = self.heard_ms.extract_if(.., |_, at| *at + TTL_MS < now_ms);
-        let sessions: Vec<_> = silent.map(|(session, _)| session).collect();
-        let command = match sessions.is_empty() {
-            true => Command::Advance,
-            false => Command::ExpireSessions {
-                term: Term(1),
-                sessions,
-            },
-        };
-        self.apply(command).expect("the leader's own command");
-        if self.plans.is_empty() {
-            let plan = self.state.plan(&PlanInput {
-                wall: WallTime(now_ms),
-                heard: self.alive_ms.clone(),
-            });
-            let delay_ms = if self.strikes(8) {
-                self.random.u64(..3 * TTL_MS)
-            } else {
-                0
-            };
-            self.plans
-                .extend((plan.actions > 0).then_some((now_ms + delay_ms, plan.commands)));
-        }
-        if let Some((_, commands)) = self.plans.pop_front_if(|(at_ms, _)| *at_ms <= now_ms) {
-            for command in commands {
-                self.apply(command).expect("a plan is never refused");
+    fn run_servers(&mut self, until_ms: u64) -> Verdict {
+        while let Some(notice) = self.cluster.next(until_ms, &mut self.counts)? {
+            match notice {
+                Notice::Committed(committed) => {
+                    self.check_successor(&committed.before)?;
+                    self.fail_announced(&committed);
+                    self.follow_order(&committed);
+                }
+                Notice::LeaderChanged if self.hosts.iter().any(Host::runs_a_step) => {
+                    self.count("new leading servers while a step runs");
+                }
+                Notice::Answered { client, outcome } => self.on_answer(client, &outcome),
+                _ => {}
             }
         }
-        if self.random.u8(..100) == 0 {
-            // As after a restart from a snapshot.
-            self.state.check_invariants();
-            let bytes = postcard::to_extend(&self.state, Vec::new()).expect("plain data");
-            let loaded: State = postcard::from_bytes(&bytes).expect("a stored state loads");
-            assert!(
-                loaded.operations().eq(self.state.operations()),
-                "a snapshot lost something"
-            );
-            self.state = loaded;
-        }
+        Ok(())
     }
 
     fn count(&mut self, what: &'static str) {

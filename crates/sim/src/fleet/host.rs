@@ -3,16 +3,18 @@
 
 use std::collections::BTreeSet;
 
-use quorate_coord::{Command, NodeSpec, OperationCommand, Reply, State};
+use quorate_coord::{Command, NodeSpec, OperationCommand, Outcome, Reply, State};
 use quorate_types::{
-    ClusterTime, ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Part,
-    Phase, Position, Report, Revision, SessionKey, StepOrder, StepOutcome, Term,
+    ContenderSpec, ContractVersion, NodeHealth, NodeName, OperationNumber, Part, Phase, Position,
+    Report, Revision, SessionKey, StepOrder, StepOutcome,
 };
 
-use super::{TICK_MS, TTL_MS, World, broken, groups};
+use super::{Client, TICK_MS, TTL_MS, World, broken, groups};
 use crate::checkers::Verdict;
+use crate::cluster::Committed;
 
 const HEALTH_INTERVAL_MS: u64 = 500;
+const KEEP_ALIVE_MS: u64 = 3 * TICK_MS;
 /// A failure that is younger need not be known: a TTL, and the ticks around it.
 const DETECTION_MS: u64 = TTL_MS + 3 * TICK_MS;
 
@@ -26,6 +28,15 @@ pub(super) struct Downtime {
     is_looping: bool,
 }
 
+/// A follower that is going to fail as soon as the servers can know it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Failure {
+    /// Its health command fails first.
+    Reported,
+    /// Its agent closes this session first, as in a reboot.
+    WithoutAgent(SessionKey),
+}
+
 #[derive(Debug)]
 struct Agent {
     session: SessionKey,
@@ -33,6 +44,8 @@ struct Agent {
     offered: Option<(NodeHealth, Revision)>,
     /// The order that it works on, and when the command ends.
     running: Option<(StepOrder, u64)>,
+    /// The last order whose end it has reported.
+    ended: Option<StepOrder>,
 }
 
 #[derive(Debug)]
@@ -40,6 +53,7 @@ pub(super) struct Host {
     pub(super) name: NodeName,
     pub(super) zone: &'static str,
     down: Option<Downtime>,
+    announced: Option<Failure>,
     /// Its service lags behind the leader until this time.
     lags_until_ms: u64,
     /// Whether its health command fails while it lags.
@@ -60,6 +74,7 @@ impl Host {
             name: NodeName::new(&format!("n{index}")).expect("a short name"),
             zone: ["a", "b"][index % 2],
             down: None,
+            announced: None,
             lags_until_ms: 0,
             shows_lag: false,
             empty_until_ms: 0,
@@ -71,12 +86,29 @@ impl Host {
         }
     }
 
+    pub(super) fn runs_a_step(&self) -> bool {
+        self.agent.iter().any(|agent| agent.running.is_some())
+    }
+
+    /// Servers without a leader detect nothing, and a new leader counts each TTL anew. So the
+    /// detection of a failure that was too young to be known begins again.
+    pub(super) fn restart_detection(&mut self, now_ms: u64, disturbed_ms: u64) {
+        let is_young = |down: &&mut Downtime| down.known_from_ms + TICK_MS > now_ms;
+        if let Some(down) = self.down.as_mut().filter(is_young) {
+            down.known_from_ms = down.known_from_ms.max(disturbed_ms + DETECTION_MS);
+        }
+    }
+
     /// An operator has dropped a step, so the servers have to find out about the service anew.
     pub(super) fn forget_cause(&mut self, now_ms: u64) {
         if let Some(down) = &mut self.down {
             down.known_from_ms = now_ms + DETECTION_MS;
         }
     }
+}
+
+fn down_health() -> NodeHealth {
+    NodeHealth::Failing("down".into())
 }
 
 impl World {
@@ -97,13 +129,7 @@ impl World {
         let is_lost = self.strikes(8_000);
         if is_lost || self.strikes(400) {
             self.trace(|| format!("n{at} loses its agent; for good: {is_lost}"));
-            if self.hosts[at]
-                .agent
-                .take()
-                .is_some_and(|it| it.running.is_some())
-            {
-                self.count("steps interrupted");
-            }
+            self.stop_agent(at);
             self.hosts[at].agent_down_until_ms = now_ms + self.random.u64(..6_000);
         }
         if is_lost {
@@ -117,14 +143,21 @@ impl World {
         self.tick_agent(at)
     }
 
+    fn stop_agent(&mut self, at: usize) -> Option<SessionKey> {
+        if self.hosts[at].runs_a_step() {
+            self.count("steps interrupted");
+        }
+        self.cluster.disconnect(Client::Agent(at));
+        self.hosts[at].agent.take().map(|agent| agent.session)
+    }
+
     /// A follower closes its session and opens the next one sooner than its agent can notice.
     fn restart_empty(&mut self, at: usize) {
         if let Some(session) = self.hosts[at].session.filter(|_| !self.leads(at, &[])) {
             self.trace(|| format!("n{at} restarts empty"));
             self.count("services that restart empty");
-            self.heard_ms.remove(&session);
-            self.apply(Command::CloseSession { session })
-                .expect("a live session");
+            self.cluster
+                .propose_valid(Client::Service(at), Command::CloseSession { session });
             self.hosts[at].session = None;
             self.hosts[at].empty_until_ms = self.now_ms + self.random.u64(..4_000);
         }
@@ -143,31 +176,50 @@ impl World {
                     (host.lags_until_ms, host.shows_lag) = (until_ms, self.random.u8(..4) == 0);
                 }
             }
-        } else if self.strikes(600) {
-            // Let a due handover begin first, or it would begin just before the health report.
-            self.apply(Command::Advance).expect("always accepted");
-            if self.freshest().phase != Phase::Active {
-                return;
+        } else if self.strikes(600) && self.freshest().phase == Phase::Active {
+            if let Some(agent) = self.hosts[at].agent.as_mut().filter(|_| self.random.bool()) {
+                agent.offered = None;
+                self.hosts[at].announced = Some(Failure::Reported);
+                return self.offer(at);
+            }
+            self.hosts[at].agent_down_until_ms = self.now_ms + self.random.u64(..8_000);
+            if let Some(session) = self.stop_agent(at) {
+                self.hosts[at].announced = Some(Failure::WithoutAgent(session));
+                self.cluster
+                    .propose_valid(Client::Agent(at), Command::CloseSession { session });
+            }
+        }
+    }
+
+    /// Stops the followers of whose failure the servers have just learnt, unless a handover has
+    /// begun meanwhile. `committed` is the entry that may have told them.
+    pub(super) fn fail_announced(&mut self, committed: &Committed) {
+        for at in 0..self.hosts.len() {
+            let is_known = match (self.hosts[at].announced, committed.accepted()) {
+                (Some(Failure::WithoutAgent(session)), _) => {
+                    self.state().session(session.id).is_none()
+                }
+                (
+                    Some(Failure::Reported),
+                    Some(Command::Operations(OperationCommand::Offer { node, health, .. })),
+                ) => *node == self.hosts[at].name && *health == down_health(),
+                _ => false,
+            };
+            let Some(failure) = self.hosts[at].announced.take_if(|_| is_known) else {
+                continue;
+            };
+            let follows = !self.leads(at, &[groups()[1].to_string()]);
+            if self.freshest().phase != Phase::Active || !follows {
+                continue;
             }
             if self.freshest().pending.is_some() {
                 self.count("followers that fail before a handover");
             }
+            if failure != Failure::Reported {
+                self.count("followers that fail without their agent");
+            }
             let until_ms = self.now_ms + self.random.u64(..8_000);
             self.stop_service(at, self.now_ms + DETECTION_MS, until_ms);
-            if self.hosts[at].agent.is_some() && self.random.bool() {
-                return self.offer(at);
-            }
-            // As in a reboot, the agent leaves before its health command can fail.
-            self.count("followers that fail without their agent");
-            self.hosts[at].agent_down_until_ms = self.now_ms + self.random.u64(..8_000);
-            if let Some(Agent { session, .. }) = self.hosts[at].agent.take() {
-                self.heard_ms.remove(&session);
-                let expiry = Command::ExpireSessions {
-                    term: Term(1),
-                    sessions: vec![session],
-                };
-                self.apply(expiry).expect("the leader's own command");
-            }
         }
     }
 
@@ -180,7 +232,7 @@ impl World {
                 .iter()
                 .find(|it| it.session.map(|it| it.id) == session)
         };
-        let (old, new) = (holder(before), holder(&self.state));
+        let (old, new) = (holder(before), holder(self.state()));
         let (Some(from), Some(to)) = (old.and(host(old)), new.and(host(new))) else {
             return Ok(());
         };
@@ -209,77 +261,113 @@ impl World {
             until_ms,
             is_looping: !self.has_sidecars && until_ms < u64::MAX && self.random.u8(..4) == 0,
         });
-        host.session = host.session.filter(|_| self.has_sidecars);
+        if !self.has_sidecars {
+            host.session = None;
+            self.cluster.disconnect(Client::Service(at));
+        }
     }
 
-    fn open(&mut self, node: Option<NodeSpec>) -> Option<SessionKey> {
-        let Ok(Reply::SessionOpened { session, .. }) = self.apply(Command::OpenSession {
-            ttl_ms: TTL_MS,
-            node,
-        }) else {
-            return None;
-        };
-        self.heard_ms.insert(session, self.now_ms);
-        Some(session)
+    pub(super) fn on_answer(&mut self, client: Client, outcome: &Outcome) {
+        match (client, outcome) {
+            (Client::Service(at), Ok(Reply::SessionOpened { session, .. })) => {
+                self.start_service(at, *session);
+            }
+            (Client::Agent(at), Ok(Reply::SessionOpened { session, .. })) => {
+                self.hosts[at].agent = Some(Agent {
+                    session: *session,
+                    offered: None,
+                    running: None,
+                    ended: None,
+                });
+                self.offer(at);
+            }
+            // The offer may be refused while the last agent's session lingers.
+            (Client::Agent(at), Err(_)) => {
+                if let Some(agent) = &mut self.hosts[at].agent {
+                    agent.offered = None;
+                }
+            }
+            _ => {}
+        }
     }
 
-    fn keep_alive(&mut self, session: SessionKey) {
-        if self.heard_ms[&session] + TTL_MS / 3 <= self.now_ms {
-            let before_ms = self.heard_ms.insert(session, self.now_ms);
-            (self.alive_ms).extend(before_ms.map(|at| (session.id, ClusterTime(at))));
+    /// Asks for a session, unless the client still waits for an answer.
+    fn open(&mut self, client: Client, node: Option<NodeSpec>) {
+        if self.cluster.is_idle(client) {
+            let ttl_ms = TTL_MS;
+            self.cluster
+                .propose(client, Command::OpenSession { ttl_ms, node });
+        }
+    }
+
+    fn keep_alive(&mut self, client: Client, session: SessionKey) {
+        if self.now_ms.is_multiple_of(KEEP_ALIVE_MS) {
+            self.cluster.keep_alive(client, session, self.now_ms);
         }
     }
 
     fn tick_service(&mut self, at: usize) {
         let down = self.hosts[at].down.filter(|it| it.until_ms > self.now_ms);
+        let state = self.cluster.state();
+        self.hosts[at]
+            .session
+            .take_if(|session| state.session(session.id).is_none());
         if self.has_sessions && self.hosts[at].session.is_none() {
-            if down.is_some_and(|it| !it.is_looping) {
-                return;
-            }
             // It serves only once the old session has ended, and it has a new one.
-            let Some(session) = self.start_service(at) else {
-                return;
-            };
-            if down.is_some() {
-                return self.count("sessions of crashing services");
+            if down.is_none_or(|down| down.is_looping) {
+                let node = NodeSpec {
+                    name: self.hosts[at].name.clone(),
+                    labels: Default::default(),
+                    weight: 1,
+                    max_tenures: 0,
+                    max_preparing: 0,
+                    contract_min: ContractVersion(1),
+                    contract_max: ContractVersion(1),
+                };
+                self.open(Client::Service(at), Some(node));
             }
-            self.hosts[at].session = Some(session);
+            return;
         }
         self.hosts[at].down = down;
         if let Some(session) = self.hosts[at].session {
-            self.keep_alive(session);
+            self.keep_alive(Client::Service(at), session);
             let host = &self.hosts[at];
             // A compaction blocks its service.
-            let is_busy = self.has_sidecars && host.agent.iter().any(|it| it.running.is_some());
+            let is_busy = self.has_sidecars && host.runs_a_step();
             let position = Position(2 - u64::from(host.lags_until_ms > self.now_ms));
-            self.follow_directives(session, (down.is_none() && !is_busy).then_some(position));
+            self.follow_directives(
+                at,
+                session,
+                (down.is_none() && !is_busy).then_some(position),
+            );
         }
     }
 
-    fn start_service(&mut self, at: usize) -> Option<SessionKey> {
-        let session = self.open(Some(NodeSpec {
-            name: self.hosts[at].name.clone(),
-            labels: Default::default(),
-            weight: 1,
-            max_tenures: 0,
-            max_preparing: 0,
-            contract_min: ContractVersion(1),
-            contract_max: ContractVersion(1),
-        }))?;
+    /// The service has got a session.
+    fn start_service(&mut self, at: usize, session: SessionKey) {
         // The first host takes back whatever it may.
         let spec = ContenderSpec {
             priority: i32::from(at == 0),
             ..ContenderSpec::default()
         };
         let groups = groups().map(|name| (name, spec.clone())).to_vec();
-        self.apply(Command::Contend { session, groups })
-            .expect("a live session");
-        Some(session)
+        self.cluster
+            .propose_valid(Client::Service(at), Command::Contend { session, groups });
+        let host = &mut self.hosts[at];
+        if host.down.is_some_and(|down| down.until_ms > self.now_ms) && !self.has_sidecars {
+            return self.count("sessions of crashing services");
+        }
+        host.down.take_if(|down| down.until_ms <= self.now_ms);
+        host.session = Some(session);
     }
 
     /// `position` is the answer to polls, or `None` if the service cannot answer.
-    fn follow_directives(&mut self, session: SessionKey, position: Option<Position>) {
-        let standing = self.state.standing(session.id).expect("a live session");
+    fn follow_directives(&mut self, at: usize, session: SessionKey, position: Option<Position>) {
+        let standing = self
+            .cluster
+            .state()
+            .standing(session.id)
+            .expect("a live session");
         // Release and answer late, so that failures and steps can happen during handovers and
         // polls.
         let releases = self.random.u8(..12) == 0;
@@ -293,9 +381,9 @@ impl World {
             };
             reports.push((found.tenure, report));
         }
-        if !reports.is_empty() {
-            self.apply(Command::Report { session, reports })
-                .expect("a live session");
+        if !reports.is_empty() && self.cluster.is_idle(Client::Service(at)) {
+            self.cluster
+                .propose_valid(Client::Service(at), Command::Report { session, reports });
         }
     }
 
@@ -305,18 +393,24 @@ impl World {
         let agent = host.agent.as_ref().expect("it runs");
         let health = match host.down {
             _ if !self.has_health => NodeHealth::Unchecked,
-            Some(_) => NodeHealth::Failing("down".into()),
+            Some(_) => down_health(),
+            None if host.announced == Some(Failure::Reported) => down_health(),
             None if host.empty_until_ms > self.now_ms => NodeHealth::Failing("empty".into()),
             None if host.shows_lag && host.lags_until_ms > self.now_ms => {
                 NodeHealth::Failing("lags".into())
             }
             None => NodeHealth::Passing,
         };
-        let service_start = self.state.service_start(&host.name).unwrap_or_default();
+        let service_start = self
+            .cluster
+            .state()
+            .service_start(&host.name)
+            .unwrap_or_default();
         let result = (health.clone(), service_start);
         if agent.offered.as_ref() == Some(&result) {
             return;
         }
+        self.offers += 1;
         let labels = [("service", "db"), ("zone", host.zone)];
         let offer = OperationCommand::Offer {
             session: agent.session,
@@ -327,30 +421,31 @@ impl World {
             commands: ["restart", "compact"].map(str::to_owned).into(),
             health,
             service_start,
-            seq: self.now_ms,
+            seq: self.offers,
         };
-        let offered = self.apply(Command::Operations(offer)).ok().map(|_| result);
-        self.hosts[at].agent.as_mut().expect("it runs").offered = offered;
+        self.cluster
+            .propose(Client::Agent(at), Command::Operations(offer));
+        self.hosts[at].agent.as_mut().expect("it runs").offered = Some(result);
     }
 
     fn tick_agent(&mut self, at: usize) -> Verdict {
+        let agent = self.hosts[at].agent.as_ref();
+        if agent.is_some_and(|agent| self.state().session(agent.session.id).is_none()) {
+            self.stop_agent(at);
+        }
         if self.hosts[at].agent.is_none() && self.hosts[at].agent_down_until_ms <= self.now_ms {
-            let session = self.open(None).expect("any client may open one");
-            self.hosts[at].agent = Some(Agent {
-                session,
-                offered: None,
-                running: None,
-            });
+            self.open(Client::Agent(at), None);
         }
         let Some(agent) = &mut self.hosts[at].agent else {
             return Ok(());
         };
-        let (session, running) = (agent.session, agent.running.take());
+        let (session, running, ended) = (agent.session, agent.running.take(), agent.ended.clone());
         if agent.offered.is_none() || self.now_ms.is_multiple_of(HEALTH_INTERVAL_MS) {
             self.offer(at);
         }
-        self.keep_alive(session);
-        let Some(order) = self.state.orders_for(session.id).pop() else {
+        self.keep_alive(Client::Agent(at), session);
+        let order = self.cluster.state().orders_for(session.id).pop();
+        let Some(order) = order.filter(|order| ended.as_ref() != Some(order)) else {
             return Ok(());
         };
         let ends_ms = match running.filter(|(old, _)| *old == order) {
@@ -379,7 +474,7 @@ impl World {
         let mut held = self.hosts[at]
             .session
             .into_iter()
-            .flat_map(|it| self.state.groups_held(it.id));
+            .flat_map(|it| self.cluster.state().groups_held(it.id));
         held.any(|it| names.is_empty() || names.iter().any(|name| name == it.key.name.as_str()))
     }
 
@@ -459,7 +554,8 @@ impl World {
             attempt: order.attempt,
             report: Box::new(outcome.into()),
         };
-        self.apply(Command::Operations(end))
-            .expect("the order is current");
+        self.cluster
+            .propose(Client::Agent(at), Command::Operations(end));
+        self.hosts[at].agent.as_mut().expect("it runs").ended = Some(order.clone());
     }
 }

@@ -10,8 +10,9 @@ use quorate_types::{
     OperationPlan, OperationStage, OperationStep, Phase, StepCondition, StepPlace, TransferMode,
 };
 
-use super::{World, broken, groups};
+use super::{Client, World, broken, groups};
 use crate::checkers::Verdict;
+use crate::cluster::Committed;
 
 const WAIT_MAX_MS: u64 = 6_000;
 
@@ -35,7 +36,7 @@ impl World {
         if self.ordered.len() < 2 && self.strikes(30) {
             self.start_operation();
         }
-        self.has_transfer &= self.state.groups().any(|it| it.pending.is_some());
+        self.has_transfer &= self.cluster.state().groups().any(|it| it.pending.is_some());
         if self.has_health && !self.has_sidecars && self.strikes(300) {
             let at = self.random.usize(..self.hosts.len());
             let transfer = Command::Transfer {
@@ -43,7 +44,7 @@ impl World {
                 to: Some(self.hosts[at].name.clone()),
                 mode: TransferMode::Handover,
             };
-            self.has_transfer |= self.apply(transfer).is_ok();
+            self.cluster.propose(Client::Operator, transfer);
         }
         if self.has_sidecars && self.freshest().phase == Phase::Active && self.strikes(150) {
             let transfer = Command::Transfer {
@@ -51,10 +52,14 @@ impl World {
                 to: None,
                 mode: TransferMode::Handover,
             };
-            self.has_transfer |= self.apply(transfer).is_ok();
+            self.cluster.propose(Client::Operator, transfer);
         }
         for number in self.ordered.keys().copied().collect::<Vec<_>>() {
-            let found = self.state.operations().find(|(it, _)| *it == number);
+            let found = self
+                .cluster
+                .state()
+                .operations()
+                .find(|(it, _)| *it == number);
             let operation = found.expect("it is remembered").1.clone();
             if operation.is_over {
                 self.confirm(number, &operation)?;
@@ -62,7 +67,7 @@ impl World {
                 self.check_orders_ended()?;
             } else if operation.paused.is_some() && self.random.u8(..10) == 0 {
                 self.decide(number, &operation);
-            } else if self.strikes(150) {
+            } else if self.strikes(150) && self.cluster.is_serving() {
                 self.meddle(number, &operation);
             }
         }
@@ -107,24 +112,55 @@ impl World {
         pacing.canary = u32::from(self.random.u8(..4) == 0);
         pacing.delay_ms = if self.random.u8(..4) == 0 { 800 } else { 0 };
         pacing.leaders_last = self.random.bool();
-        let start = OperationCommand::Start(Box::new((plan.clone(), pacing)));
-        let Ok(Reply::OperationStarted { number, .. }) = self.apply(Command::Operations(start))
-        else {
-            unreachable!("the plan is valid");
-        };
-        self.ordered.insert(
-            number,
-            Ordered {
-                plan,
-                drains: kind > 1,
-                excused: BTreeSet::new(),
-            },
-        );
+        let start = OperationCommand::Start(Box::new((plan, pacing)));
+        self.cluster
+            .propose_valid(Client::Operator, Command::Operations(start));
     }
 
-    fn steer(&mut self, operation: OperationNumber, order: OperationOrder) -> bool {
-        self.apply(Command::SteerOperation { operation, order })
-            .is_ok()
+    /// Takes note of the operator's orders as they take effect.
+    pub(super) fn follow_order(&mut self, committed: &Committed) {
+        match committed.accepted() {
+            Some(Command::Transfer { .. }) => self.has_transfer = true,
+            Some(Command::Operations(OperationCommand::Start(start))) => {
+                let Ok(Reply::OperationStarted { number, .. }) = committed.outcome else {
+                    unreachable!("an operation has started");
+                };
+                let plan = start.0.clone();
+                let drains = plan
+                    .steps()
+                    .any(|step| step.after == StepCondition::Drained);
+                let ordered = Ordered {
+                    plan,
+                    drains,
+                    excused: BTreeSet::new(),
+                };
+                self.ordered.insert(number, ordered);
+            }
+            Some(Command::Operations(OperationCommand::Exclude(number, node))) => {
+                self.count("nodes excluded");
+                self.give_up(*number, std::slice::from_ref(node));
+            }
+            Some(Command::Operations(OperationCommand::Cancel(number))) => {
+                let steps = self.ordered[number].plan.steps();
+                self.give_up(*number, &Vec::from_iter(steps.map(node_of).cloned()));
+            }
+            Some(Command::SteerOperation {
+                operation,
+                order: OperationOrder::Skip(at),
+            }) => {
+                let step = self.ordered[operation].plan.steps().nth(*at as usize);
+                let node = node_of(step.expect("one of its steps")).clone();
+                self.give_up(*operation, &[node]);
+            }
+            _ => {}
+        }
+    }
+
+    fn steer(&mut self, operation: OperationNumber, order: OperationOrder) {
+        self.cluster.propose(
+            Client::Operator,
+            Command::SteerOperation { operation, order },
+        );
     }
 
     /// The operator has dropped steps on these nodes, and accepts that they may be down.
@@ -137,17 +173,13 @@ impl World {
     }
 
     fn exclude(&mut self, number: OperationNumber, node: NodeName) {
-        self.count("nodes excluded");
-        self.give_up(number, std::slice::from_ref(&node));
         let exclude = Command::Operations(OperationCommand::Exclude(number, node));
-        self.apply(exclude).expect("the node has had an agent");
+        self.cluster.propose(Client::Operator, exclude);
     }
 
-    fn cancel(&mut self, number: OperationNumber, operation: &Operation) {
-        let nodes: Vec<_> = operation.plan.steps().map(node_of).cloned().collect();
-        self.give_up(number, &nodes);
+    fn cancel(&mut self, number: OperationNumber) {
         let cancel = Command::Operations(OperationCommand::Cancel(number));
-        self.apply(cancel).expect("it is under way");
+        self.cluster.propose(Client::Operator, cancel);
     }
 
     fn meddle(&mut self, number: OperationNumber, operation: &Operation) {
@@ -157,20 +189,20 @@ impl World {
         let is_untouched = |it: &Step| it.attempt == 0 || it.phase == StepPhase::Done;
         if self.has_sidecars && hands_over && operation.steps.iter().all(is_untouched) {
             self.count("cancels during a handover");
-            return self.cancel(number, operation);
+            return self.cancel(number);
         }
         // With sidecars, drop no step that has run: a stopped node could then be elected.
         match self
             .random
             .u8(if self.has_sidecars { 3..12 } else { 0..12 })
         {
-            0 => self.cancel(number, operation),
+            0 => self.cancel(number),
             1 => self.exclude(number, node),
-            2 if self.steer(number, OperationOrder::Skip(at as u32)) => {
-                self.give_up(number, &[node]);
+            2 if operation.steps[at].phase != StepPhase::Done => {
+                self.steer(number, OperationOrder::Skip(at as u32));
             }
-            3 | 4 => drop(self.steer(number, OperationOrder::Pause)),
-            _ => drop(self.steer(number, OperationOrder::Abort)),
+            3 | 4 => self.steer(number, OperationOrder::Pause),
+            _ => self.steer(number, OperationOrder::Abort),
         }
     }
 
@@ -187,14 +219,15 @@ impl World {
             .map(|it| it.name.clone());
         let gone: Vec<_> = gone.collect();
         // Two operations can each hold a node that the other needs, and lost hosts strand groups.
-        let is_led = (self.state.group(&groups()[1])).is_some_and(|it| it.holder().is_some());
+        let is_led =
+            (self.cluster.state().group(&groups()[1])).is_some_and(|it| it.holder().is_some());
         let is_stranded = self.hosts.len() - gone.len() < self.answers_min.max(3) || !is_led;
         let is_hopeless = self.ordered.len() > 1 || !gone.is_empty() && is_stranded;
         for node in gone {
             self.exclude(number, node);
         }
         if has_stalled && is_hopeless && self.random.u8(..4) == 0 {
-            self.cancel(number, operation);
+            self.cancel(number);
         } else {
             self.steer(number, OperationOrder::Retry);
             self.steer(number, OperationOrder::Resume);
@@ -233,7 +266,11 @@ impl World {
 
     /// Once no operation runs, no handover that a step ordered may be pending.
     fn check_orders_ended(&self) -> Verdict {
-        let led = self.state.groups().filter(|it| it.holder().is_some());
+        let led = self
+            .cluster
+            .state()
+            .groups()
+            .filter(|it| it.holder().is_some());
         let pending = led.filter_map(|it| it.pending.as_ref());
         let mut ordered = pending.filter(|it| it.kind != PendingKind::Spread);
         match ordered.find(|_| self.ordered.is_empty() && !self.has_transfer) {
@@ -245,7 +282,8 @@ impl World {
     /// Once all operations are over, no node is left drained.
     pub(super) fn check_admissions(&self) -> Verdict {
         match self
-            .state
+            .cluster
+            .state()
             .nodes()
             .find(|it| it.admission != NodeAdmission::Open)
         {
