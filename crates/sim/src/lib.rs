@@ -47,7 +47,6 @@ pub mod scenarios;
 pub mod setup;
 mod shard_polls;
 pub mod shrink;
-mod small_backbone;
 pub mod stats;
 pub mod step_history;
 pub mod stores;

@@ -48,19 +48,19 @@ pub struct Options {
     /// Write the trace to a file.
     #[arg(long, value_name = "F")]
     pub trace_file: Option<PathBuf>,
-    /// Run worlds of stores with replica sets instead, around a backbone that never fails.
+    /// Run worlds of stores with replica sets instead.
     #[arg(long, conflicts_with = "scenario")]
     pub stores: bool,
-    /// Run operations over nodes whose real health is hidden, around a backbone that never fails.
+    /// Run operations over nodes whose real health is hidden.
     #[arg(long, conflicts_with_all = ["scenario", "stores"])]
     pub fleet: bool,
     /// Simulate request floods, to check admission control and the degraded mode.
     #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet"])]
     pub floods: bool,
-    /// Run agents that manage a model of Redis, around a backbone that can only be away.
+    /// Run agents that manage a model of Redis.
     #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet", "floods"])]
     pub databases: bool,
-    /// Run two teams whose roles and approval rules change, around a backbone that never fails.
+    /// Run two teams whose roles and approval rules change.
     #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet", "floods", "databases"])]
     pub teams: bool,
     /// Run a named scenario instead of random worlds (`all`: every one; `list`: their names).

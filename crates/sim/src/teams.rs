@@ -1,27 +1,29 @@
 //! Two teams share a cluster, with the same node names, while roles and approval rules change
-//! (docs/internals/simulation.md#teams). It runs the shipping state machine and planners on one
-//! log.
+//! (docs/internals/simulation.md#teams). It runs against a `Cluster`.
 
 mod checker;
 mod users;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use fastrand::Rng;
-use quorate_coord::{Command, Event, PlanInput, RequestKey, State};
-use quorate_types::{ClusterTime, Phase, Principal, TenureId, WallTime};
+use quorate_coord::{Command, Envelope, RequestKey, State};
+use quorate_types::SessionId;
 
 use self::checker::Checker;
 use crate::checkers::{Verdict, Violation};
-use crate::small_backbone::{TERM, envelope, take_expired};
+use crate::cluster::{Cluster, Committed, LEADER_CHANGES, Notice, Settings};
 use crate::stores::Counts;
 
 const TICK_MS: u64 = 100;
 const TICKS: u64 = 1_500;
 const TTL_MS: u64 = 1_000;
+const KEEP_ALIVE_MS: u64 = 3 * TICK_MS;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 8] = [
+pub const EXPECTED: [&str; 10] = [
+    LEADER_CHANGES,
+    "new leading servers while a change waits for approval",
     "names refused",
     "tenures cut for a lost role",
     "tenures cut with approval",
@@ -32,14 +34,20 @@ pub const EXPECTED: [&str; 8] = [
     "rules removed with approval",
 ];
 
+/// A caller of the servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Client {
+    User(&'static str),
+    Session(SessionId),
+}
+
 struct World {
     random: Rng,
     now_ms: u64,
-    state: State,
-    /// When each tenure was revoked.
-    revoked_ms: BTreeMap<TenureId, u64>,
+    cluster: Cluster<Client>,
+    /// The sessions whose process has died.
+    silent: BTreeSet<SessionId>,
     checker: Checker,
-    traces: bool,
 }
 
 /// Runs one seed.
@@ -48,90 +56,113 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
     let mut world = World {
         random: Rng::with_seed(seed),
         now_ms: 0,
-        state: State::new(),
-        revoked_ms: BTreeMap::new(),
+        cluster: Cluster::new(Settings {
+            seed,
+            ttl_ms: TTL_MS,
+            faulty_ms: 0..TICKS * TICK_MS,
+            traces,
+        }),
+        silent: BTreeSet::new(),
         checker: Checker::default(),
-        traces,
     };
-    let verdict = users::setup()
-        .into_iter()
-        .try_for_each(|it| world.apply(Some("ada"), it));
-    let verdict = verdict.and_then(|()| (0..TICKS).try_for_each(|_| world.tick()));
-    world.state.check_invariants();
+    let played = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| world.play()));
+    let verdict = played.unwrap_or_else(|_| Err(world.violation("panic", "the message is above")));
     (world.checker.counts, verdict.err())
 }
 
 impl World {
-    fn tick(&mut self) -> Verdict {
-        self.now_ms += TICK_MS;
-        let now_ms = self.now_ms;
-        let mut commands = take_expired(&mut BTreeMap::new(), &mut self.revoked_ms, |at| {
-            at + TTL_MS < now_ms
-        });
-        let sessions = self
-            .state
-            .sessions()
-            .filter(|it| self.random.u16(..if it.revoked { 10 } else { 300 }) == 0);
-        commands.push(Command::ExpireSessions {
-            term: TERM,
-            sessions: sessions.map(|it| it.key).collect(),
-        });
-        commands
-            .into_iter()
-            .try_for_each(|it| self.apply(None, it))?;
-        let heard = self
-            .state
-            .sessions()
-            .map(|it| (it.key.id, ClusterTime(now_ms)))
-            .collect();
-        // The plan is applied after a user's command, which may outdate it.
-        let plan = self.state.plan(&PlanInput {
-            wall: WallTime(now_ms),
-            heard,
-        });
-        if let Some((user, command)) = self.draw_command() {
-            self.apply(Some(user), command)?;
-        }
-        plan.commands
-            .into_iter()
-            .try_for_each(|it| self.apply(None, it))
-    }
-
-    /// `user` is `None` for the servers' own commands.
-    fn apply(&mut self, user: Option<&'static str>, command: Command) -> Verdict {
-        let mut envelope = envelope(self.now_ms, ClusterTime(self.now_ms), command);
-        match user {
-            Some(user) => envelope.principal = Principal::new(user).expect("a valid name"),
-            None => envelope.request = RequestKey::Internal,
-        }
-        let (before, mut events) = (self.state.clone(), Vec::new());
-        let outcome = self
-            .state
-            .apply(before.applied().0.next(), TERM, &envelope, &mut events);
-        crate::capture::applied(&self.state, &envelope);
-        if self.traces && (user.is_some() || !events.is_empty()) {
-            println!(
-                "{:>6} {user:?} {:?}: {outcome:?}",
-                self.now_ms, envelope.command
-            );
-        }
-        for event in &events {
-            if let Event::Transition {
-                to: Phase::Revoking,
-                tenure,
-                ..
-            } = event
-            {
-                self.revoked_ms.insert(tenure.key.clone(), self.now_ms);
+    fn play(&mut self) -> Verdict {
+        self.cluster
+            .found(Client::User("ada"), Some("ada"), users::setup())?;
+        for _ in 0..TICKS {
+            self.now_ms += TICK_MS;
+            while let Some(notice) = self.cluster.next(self.now_ms, &mut self.checker.counts)? {
+                match notice {
+                    Notice::Committed(committed) => self.on_committed(&committed)?,
+                    Notice::LeaderChanged if self.has_waiting_change() => {
+                        self.checker
+                            .count("new leading servers while a change waits for approval");
+                    }
+                    _ => {}
+                }
+            }
+            self.keep_sessions_alive();
+            if let Some((user, command)) = self.draw_command() {
+                self.cluster.propose_as(Client::User(user), user, command);
             }
         }
-        let checked =
-            self.checker
-                .on_applied(user, envelope.command, &outcome, (&before, &self.state));
-        checked.map_err(|(checker, what)| Violation {
+        self.state().check_invariants();
+        Ok(())
+    }
+
+    fn state(&self) -> &State {
+        self.cluster.state()
+    }
+
+    fn has_waiting_change(&self) -> bool {
+        let state = self.state();
+        state.waiting_changes(state.cluster_time()).next().is_some()
+    }
+
+    fn keep_sessions_alive(&mut self) {
+        if !self.now_ms.is_multiple_of(KEEP_ALIVE_MS) {
+            return;
+        }
+        for session in Vec::from_iter(self.state().sessions().map(|session| session.key)) {
+            if self.random.u8(..100) == 0 {
+                self.silent.insert(session.id);
+            }
+            if !self.silent.contains(&session.id) {
+                self.cluster
+                    .keep_alive(Client::Session(session.id), session, self.now_ms);
+            }
+        }
+    }
+
+    fn on_committed(&mut self, committed: &Committed) -> Verdict {
+        let Committed {
+            envelope,
+            outcome,
+            before,
+            after,
+            ..
+        } = committed;
+        // A retry is nobody's order, so it must not have an effect that needs one.
+        let is_order = envelope.request != RequestKey::Internal && !committed.is_retry;
+        let user = is_order.then(|| users::named(&envelope.principal));
+        // Deadlines fire before a user's command, and are not its effect.
+        let mut overdue = before.clone();
+        let mut checked = Ok(());
+        if is_order
+            && before
+                .next_deadline()
+                .is_some_and(|at| at <= envelope.cluster_time)
+        {
+            let advance = Envelope {
+                request: RequestKey::Internal,
+                command: Command::Advance,
+                ..Envelope::clone(envelope)
+            };
+            let (index, term) = after.applied();
+            let advanced = overdue.apply(index, term, &advance, &mut Vec::new());
+            checked = self
+                .checker
+                .on_applied(None, advance.command, &advanced, (before, &overdue));
+        }
+        let command = envelope.command.clone();
+        checked
+            .and_then(|()| {
+                self.checker
+                    .on_applied(user, command, outcome, (&overdue, after))
+            })
+            .map_err(|(checker, what)| self.violation(checker, &what))
+    }
+
+    fn violation(&self, checker: &'static str, what: &str) -> Violation {
+        Violation {
             checker,
             guarantee: "10: permissions and approvals follow the effect",
-            what: format!("at {} ms: {what}", self.now_ms),
-        })
+            what: format!("at {} ms: {what}", self.cluster.now_ms()),
+        }
     }
 }

@@ -2,9 +2,7 @@
 //! the whole cluster, and `a-op` the team `a/`.
 
 use quorate_coord::kv::{KvCaller, Secret};
-use quorate_coord::{
-    AccessChange, Command, Decision, FEATURE_LEVEL_MAX, NameCommand, NodeSpec, OperationCommand,
-};
+use quorate_coord::{AccessChange, Command, Decision, NameCommand, NodeSpec, OperationCommand};
 use quorate_types::{
     AccessGrant, AccessRole, Action, ApprovalRule, ContenderSpec, ContractVersion, GroupName,
     GroupSpec, NodeAdmission, NodeName, OperationPlan, OperationStage, OperationStep,
@@ -24,6 +22,14 @@ fn group(name: &str) -> GroupName {
     GroupName::new(name).expect("a valid name")
 }
 
+/// The user who has sent a command.
+pub(super) fn named(principal: &Principal) -> &'static str {
+    let mut users = ["ada", "ann", "otto", "a-op"].into_iter().chain(NODE_USERS);
+    users
+        .find(|user| *user == principal.as_str())
+        .expect("there are no others")
+}
+
 fn role(is_granted: bool, user: &str, role: AccessRole, prefix: &str) -> Command {
     let user = Principal::new(user).expect("a valid name");
     let grant = AccessGrant {
@@ -40,9 +46,6 @@ fn role(is_granted: bool, user: &str, role: AccessRole, prefix: &str) -> Command
 
 pub(super) fn setup() -> Vec<Command> {
     let mut commands = vec![
-        Command::RaiseFeatureLevel {
-            level: FEATURE_LEVEL_MAX,
-        },
         role(true, "ada", AccessRole::Admin, ""),
         role(true, "ann", AccessRole::Approver, ""),
         role(true, "otto", AccessRole::Operator, ""),
@@ -81,8 +84,9 @@ impl World {
     }
 
     fn draw_session(&mut self) -> Option<SessionKey> {
-        self.random
-            .choice(Vec::from_iter(self.state.sessions().map(|it| it.key)))
+        self.random.choice(Vec::from_iter(
+            self.cluster.state().sessions().map(|it| it.key),
+        ))
     }
 
     pub(super) fn draw_command(&mut self) -> Attempt {
@@ -157,14 +161,21 @@ impl World {
                 set: group(self.pick(SETS)),
                 loads: Vec::new(),
             },
-            1 if self.state.agents().all(|it| it.1.session != session.id) => Command::OfferSteps {
-                session,
-                node: self.draw_node(),
-                labels: [].into(),
-                commands: ["run".to_owned()].into(),
-            },
+            1 if self
+                .cluster
+                .state()
+                .agents()
+                .all(|it| it.1.session != session.id) =>
+            {
+                Command::OfferSteps {
+                    session,
+                    node: self.draw_node(),
+                    labels: [].into(),
+                    commands: ["run".to_owned()].into(),
+                }
+            }
             2 => {
-                let order = self.state.orders_for(session.id).pop()?;
+                let order = self.cluster.state().orders_for(session.id).pop()?;
                 Command::ReportStep {
                     session,
                     operation: order.operation,
@@ -175,7 +186,8 @@ impl World {
             }
             _ => {
                 let groups = self
-                    .state
+                    .cluster
+                    .state()
                     .groups()
                     .map(|it| (it.key.name.clone(), ContenderSpec::default()));
                 Command::Contend {
@@ -198,7 +210,7 @@ impl World {
             ..GroupSpec::default()
         };
         let command = match self.random.u8(..14) {
-            _ if self.state.group(&group).is_none() => Command::CreateGroups {
+            _ if self.cluster.state().group(&group).is_none() => Command::CreateGroups {
                 groups: vec![(group, spec)],
             },
             0 => Command::DeleteGroup {
@@ -246,7 +258,7 @@ impl World {
 
     /// One at a time. A step's argument tells the checker whose data it touches.
     fn draw_operation(&mut self, group: GroupName) -> Command {
-        if let Some((number, _)) = self.state.operations().find(|it| !it.1.is_over) {
+        if let Some((number, _)) = self.cluster.state().operations().find(|it| !it.1.is_over) {
             return Command::Operations(OperationCommand::Cancel(number));
         }
         let (arguments, on, after) = match self.random.bool() {
