@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use quorate_sim::run::run_seed;
+use quorate_sim::stores;
 
 #[test]
 fn a_seed_runs_clean_and_the_same_twice() {
@@ -58,6 +59,29 @@ fn two_processes_print_the_same_trace_and_hash() {
         let unprinted = run(seed, replicas, &[]);
         assert_eq!(last(&first), last(&unprinted), "printing changes nothing");
     }
+}
+
+#[test]
+fn two_processes_print_the_same_trace_of_a_small_world() {
+    for world in ["--stores", "--databases", "--fleet", "--teams"] {
+        let run = || {
+            let output = Command::new(env!("CARGO_BIN_EXE_quorate-sim"))
+                .args([world, "--seed", "7", "--trace"])
+                .output()
+                .expect("the simulator starts");
+            assert!(output.status.success(), "{world}");
+            output.stdout
+        };
+        let first = run();
+        assert!(first.len() > 10_000, "{world} tells too little");
+        // `assert_eq` would print both traces.
+        assert!(first == run(), "{world}: another process, another trace");
+    }
+}
+
+#[test]
+fn same_seed_gives_the_same_stores() {
+    assert_eq!(stores::run(7, false).0, stores::run(7, false).0);
 }
 
 #[test]

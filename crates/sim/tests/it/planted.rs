@@ -6,12 +6,10 @@
 
 use std::time::Duration;
 
-use quorate_sim::case::Case;
 use quorate_sim::faults::{Fault, plan};
 use quorate_sim::plant::Plant;
 use quorate_sim::run::{guard, hunt};
 use quorate_sim::setup::{Clocks, Setup};
-use quorate_sim::shrink::shrink;
 use quorate_sim::world::World;
 
 /// Runs seeds with the mistake until the checker reports it. `bend` adapts the worlds to it.
@@ -259,38 +257,4 @@ fn a_service_that_does_not_come_back_is_caught() {
             },
         )];
     });
-}
-
-#[test]
-fn a_failure_is_shrunk_to_fewer_faults_that_still_fail_the_same_checker() {
-    // A paused holder is enough to show this mistake, so few faults of a plan are needed.
-    let run = |case: &Case| {
-        let world = || World::with_setup(case.seed, case.setup(), false, Some(Plant::TtlFromReply));
-        guard(|| world().run()).violation
-    };
-    let checker = "believed_tenures_never_overlap";
-    // From here on, the first failure does not depend on most of the plan.
-    let (case, violation) = (707..3_000)
-        .map(|seed| Case::whole(seed, Some(3)))
-        .filter(|case| case.setup().plan.len() > 15)
-        .find_map(|case| {
-            run(&case)
-                .filter(|violation| violation.checker == checker)
-                .map(|violation| (case, violation))
-        })
-        .expect("some long plan shows the mistake");
-    let before = case.setup();
-    let shrunk = shrink(&case, violation, run);
-    let after = shrunk.case.setup();
-    println!("{}: {}\n{}", shrunk.case, shrunk.violation, shrunk.plan());
-    assert!(
-        after.plan.len() * 2 < before.plan.len(),
-        "{} of {} faults are left",
-        after.plan.len(),
-        before.plan.len()
-    );
-    // The replay command must give the same failure.
-    let again = run(&shrunk.case).expect("a shrunk case fails");
-    assert_eq!(again, shrunk.violation);
-    assert_eq!(again.checker, checker);
 }

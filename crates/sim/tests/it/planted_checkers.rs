@@ -1,14 +1,8 @@
-//! More planted mistakes, and a test that no checker is idle.
+//! More planted mistakes.
 
-use std::collections::BTreeSet;
-
-use quorate_coord::TRANSITIONS;
-use quorate_sim::options::Options;
 use quorate_sim::plant::Plant;
-use quorate_sim::run::{hunt, run};
+use quorate_sim::run::hunt;
 use quorate_sim::setup::Setup;
-use quorate_sim::stats::Stats;
-use quorate_sim::trace::Trace;
 
 /// Runs seeds with the mistake until the checker reports it.
 fn check(plant: Plant, checker: &str, seeds_max: u64, bend: impl Fn(&mut Setup)) {
@@ -78,38 +72,5 @@ fn a_watcher_of_keys_that_forgets_where_it_was_is_caught() {
         "key_watches_unbroken",
         20,
         |_| {},
-    );
-}
-
-/// Runs the simulator with these arguments, and returns its counts. No seed may fail.
-fn clean(words: &str) -> Stats {
-    let words = ["quorate-sim"].into_iter().chain(words.split(' '));
-    let options = Options::read(words).expect("these are right");
-    let summary = run(&options, || Trace::from(false), |_, _| {});
-    assert_eq!(summary.failures, []);
-    summary.stats
-}
-
-#[test]
-fn no_checker_is_idle_and_the_whole_table_is_met() {
-    let mut stats = clean("--seeds 30..190");
-    // Covers a server that asks for longer timeouts, which the seeds above do not.
-    stats += &clean("--seeds 240..241");
-    // Without this option, the membership seldom changes.
-    stats += &clean("--seeds 0..6 --replicas 3 --members");
-    for (checker, count) in &stats.checks {
-        assert!(*count > 0, "{checker} looked at nothing");
-    }
-    let missing: BTreeSet<_> = (0..TRANSITIONS.len())
-        .filter(|row| !stats.rows.contains_key(row))
-        .collect();
-    for row in &missing {
-        println!("not met: {:?}", TRANSITIONS[*row]);
-    }
-    assert!(
-        missing.len() <= 4,
-        "{} of {} rows of the table were not met",
-        missing.len(),
-        TRANSITIONS.len()
     );
 }

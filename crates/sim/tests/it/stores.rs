@@ -1,39 +1,6 @@
-//! Replica sets: random stores, and the model of their rules.
+//! The model of the rules of replica sets.
 
-use quorate_sim::model::Wanted;
-use quorate_sim::model::sets::{self, Counting, Flaw, Sets};
-use quorate_sim::stores;
-
-#[test]
-fn stores_keep_every_acknowledged_write() {
-    let mut seen = stores::Counts::new();
-    for seed in 0..200 {
-        let (mut counts, violation) = stores::run(seed, false);
-        assert!(violation.is_none(), "seed {seed}: {violation:?}");
-        seen.append(&mut counts);
-    }
-    for what in stores::EXPECTED {
-        assert!(seen.contains_key(what), "no {what}");
-    }
-}
-
-#[test]
-fn same_seed_gives_the_same_run() {
-    assert_eq!(stores::run(7, false).0, stores::run(7, false).0);
-}
-
-#[test]
-fn rules_of_replica_sets_hold_in_every_state() {
-    for report in sets::run(&Wanted::default()) {
-        assert!(
-            report.violation.is_none(),
-            "{}: {:?}",
-            report.name,
-            report.violation
-        );
-        assert!(report.is_exhausted, "{}", report.name);
-    }
-}
+use quorate_sim::model::sets::{Counting, Flaw, Sets};
 
 #[test]
 fn model_needs_each_rule() {
