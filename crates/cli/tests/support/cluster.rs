@@ -7,7 +7,7 @@ use quorate_client::api::ServerStatus;
 use quorate_client::{Client, ClientOptions};
 use quorate_kit::Layout;
 
-use super::{Process, Said, eventually, quorate, reserve_processes, run, scratch};
+use super::{Process, Said, eventually, quorate, reserve_processes, run};
 
 /// With these flags, a leader that waits for a processor does not count as lost. A killed one is
 /// still replaced at once, since its connections close.
@@ -52,7 +52,7 @@ impl Cluster {
     pub(crate) fn of(count: usize) -> Self {
         // Most tests also run a node or two.
         reserve_processes(count + 2);
-        let directory = scratch();
+        let directory = tempfile::tempdir().unwrap();
         Self::new(
             Layout::on_loopback(directory.path(), count).unwrap(),
             directory,
@@ -85,7 +85,7 @@ impl Cluster {
 
     /// Servers with the same addresses and other data, which are not running yet.
     pub(crate) fn moved(&self) -> Self {
-        let (mut layout, directory) = (self.layout.clone(), scratch());
+        let (mut layout, directory) = (self.layout.clone(), tempfile::tempdir().unwrap());
         for member in &mut layout.members {
             member.data_dir = directory.path().join(&member.name);
             member.log = member.data_dir.with_extension("log");

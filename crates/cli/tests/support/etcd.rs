@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 
 use quorate_kit::{Layout, Servers};
 
-use crate::support::{Said, eventually, quorate, reserve_processes, run, scratch};
+use crate::support::{Said, eventually, quorate, reserve_processes, run};
 
 /// A running etcd with one member.
 pub(crate) struct Etcd {
@@ -28,7 +28,7 @@ impl Etcd {
             return None;
         }
         reserve_processes(2);
-        let directory = scratch();
+        let directory = tempfile::tempdir().unwrap();
         let mut servers = Servers::new(Layout::on_loopback(directory.path(), 1).unwrap());
         let mut command = Command::new("etcd");
         servers.layout.add_etcd_arguments(0, &mut command);

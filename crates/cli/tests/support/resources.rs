@@ -1,10 +1,8 @@
-//! What concurrent tests compete for: processors, ports and the disk. A test keeps what it has
+//! What concurrent tests compete for: processors and ports. A test keeps what it has
 //! reserved until its thread ends.
 
 use std::cell::RefCell;
 use std::sync::{Condvar, Mutex};
-
-use rustix::fs::StatVfsMountFlags;
 
 /// The number of processes that running tests have reserved.
 static PROCESSES: Mutex<usize> = Mutex::new(0);
@@ -46,18 +44,4 @@ pub(crate) fn free_ports(count: usize) -> Vec<u16> {
     let numbers = ports.iter().map(|port| port.number).collect();
     RESERVED.with_borrow_mut(|own| own.ports.extend(ports));
     numbers
-}
-
-/// A temporary directory, in memory if there is room. On a busy disk one sync can take so long that
-/// a server reports a stall and hands over.
-pub(crate) fn scratch() -> tempfile::TempDir {
-    const MEMORY: &str = "/dev/shm";
-    let is_usable = rustix::fs::statvfs(MEMORY).is_ok_and(|found| {
-        found.f_bavail * found.f_frsize > 4 << 30
-            && !found.f_flag.contains(StatVfsMountFlags::NOEXEC)
-    });
-    let in_memory = is_usable
-        .then(|| tempfile::tempdir_in(MEMORY).ok())
-        .flatten();
-    in_memory.unwrap_or_else(|| tempfile::tempdir().unwrap())
 }
